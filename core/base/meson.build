@@ -7,6 +7,7 @@ base_lib = static_library('base', files(
     'base64.c',
     'budget.c',
     'chunk.c',
+    'consumer_lag.c',
     'cpu_yield.c',
     'err.c',
     'hash.c',

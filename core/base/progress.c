@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Measures the advance of an offset, and compares a reader's with a writer's.
+// Measures the advance of an offset.
 #include "core/base/progress.h"
 
 #include <stddef.h>
@@ -8,8 +8,6 @@
 #define HALF_MS 15000    // of the time that a rate covers
 #define PAUSE_MS 60000   // a longer step is not averaged with others
 #define SHORTEST_MS 1000 // a shorter time would give a spike
-#define CLOSE_MS 10000   // of reading: twice the lag that the usual commit interval causes
-#define NOISE 1.05       // rates within this factor count as equal
 #define FIGURE_MAX 1e15  // clients can commit any offset
 
 static int64_t whole(double figure)
@@ -56,21 +54,4 @@ int64_t progress_gauge_read(struct progress_gauge *g, int64_t offset, uint64_t n
 double progress_per_second(int64_t per_hour)
 {
     return (double)per_hour / 3600;
-}
-
-struct outlook progress_outlook(int64_t lag, int64_t read_per_hour, int64_t written_per_hour)
-{
-    double read = (double)read_per_hour / HOUR_MS;
-    double written = (double)written_per_hour / HOUR_MS;
-    if (lag == 0)
-        return (struct outlook){"caught up", 0};
-    if (lag > 0 && read_per_hour == 0)
-        return (struct outlook){"not reading", -1};
-    if (lag < 0 || read < 0 || written < 0)
-        return (struct outlook){NULL, -1};
-    if ((double)lag <= CLOSE_MS * read && (double)lag <= CLOSE_MS * written)
-        return (struct outlook){"keeping up", 0};
-    if (read > written * NOISE)
-        return (struct outlook){"catching up", whole((double)lag / (read - written))};
-    return (struct outlook){written > read * NOISE ? "falling behind" : "not gaining", -1};
 }

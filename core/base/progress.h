@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// How fast an offset advances, and what that means for a lag. Rates are offsets per hour, or -1 if unknown.
+// How fast an offset advances. Rates are offsets per hour, or -1 if unknown.
 //
 // Offsets move in steps that may be minutes apart, so a rate runs from one step to another: over the last 15
 // to 30 seconds, or over whole steps if those are longer. The structs start as zeros.
@@ -30,12 +30,5 @@ int64_t progress_gauge_read(struct progress_gauge *g, int64_t offset, uint64_t n
 
 // Negative if the rate is unknown.
 double progress_per_second(int64_t per_hour);
-
-struct outlook {
-    const char *name;    // NULL: unknown
-    int64_t catch_up_ms; // -1: never at these rates, or unknown
-};
-
-struct outlook progress_outlook(int64_t lag, int64_t read_per_hour, int64_t written_per_hour);
 
 #endif

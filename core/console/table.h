@@ -102,7 +102,7 @@ static inline bool table_wants_broker(const struct table *t, broker_id id)
 }
 
 extern const struct table_type table_brokers, table_quorum, table_disks, table_topics, table_partitions,
-    table_moves, table_groups, table_members, table_rebalances, table_offsets, table_shares, table_configs,
-    table_transactions;
+    table_moves, table_groups, table_group_topics, table_members, table_rebalances, table_offsets,
+    table_shares, table_configs, table_transactions;
 
 #endif

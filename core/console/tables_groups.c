@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The tables of groups, their members, their offsets and their rebalances.
+// The tables of groups, their topics, their members, their offsets and their rebalances.
 #include "core/base/hash.h"
 #include "core/base/progress.h"
-#include "core/base/standstill.h"
 #include "core/console/table.h"
 
 #define ASSIGNMENT_TEXT_BYTES 300 // a longer list ends in dots
@@ -39,30 +38,36 @@ static int64_t count_expired(const struct table *t, const struct offset_lag *o)
     return r->log_start > o->committed ? r->log_start - o->committed : 0;
 }
 
+// The offsets that pass the table's filter, and the number of their topics.
+static struct group_lag filter_offsets(const struct table *t, const struct group_lag *g, int64_t *topics)
+{
+    struct group_lag passed = *g;
+    passed.offsets_count = slice_is_null(t->topic) ? g->offsets_count : 0;
+    for (int32_t next = 0; next < g->offsets_count;) {
+        const struct group_lag part = group_lag_next_topic(g, &next);
+        *topics += passes(t->topic, topic_name(part.offsets->topic));
+        if (slice_equal(t->topic, topic_name(part.offsets->topic)))
+            passed = part;
+    }
+    return passed;
+}
+
+static struct cell cell_whole(const struct consumer_lag *lag, int64_t figure)
+{
+    return cell_number(lag->partial ? UNKNOWN : figure);
+}
+
+// In whole minutes, so that rows do not change places all the time.
+static int64_t urgency_of(const struct consumer_lag *lag)
+{
+    return lag->lag_ms / 60000;
+}
+
 static void add_group(struct table *t, const struct group_lag *g)
 {
-    int64_t topics = 0, lag = g->has_gaps ? UNKNOWN : 0, lag_ms = UNKNOWN, reported = UNKNOWN,
-            uncommitted = 0;
-    int64_t commits = 0;
-    int64_t read = 0;
-    int64_t written = 0;
-    for (const struct offset_lag *o = g->offsets; o < g->offsets + g->offsets_count; o++) {
-        if (!passes(t->topic, topic_name(o->topic)))
-            continue;
-        topics += o == g->offsets || o->topic != o[-1].topic;
-        lag = add_whole(lag, o->lag);
-        reported = add_known(reported, o->lag);
-        uncommitted += is_uncommitted(o);
-        lag_ms = o->lag_ms > lag_ms ? o->lag_ms : lag_ms;
-        if (o->committed >= 0) {
-            read = add_whole(read, o->read_per_hour);
-            written = add_whole(written, o->written_per_hour);
-            commits++;
-        }
-    }
-    if (commits == 0)
-        read = written = UNKNOWN;
-    struct outlook outlook = progress_outlook(topics > 0 ? lag : UNKNOWN, read, written);
+    int64_t topics = 0;
+    const struct group_lag passed = filter_offsets(t, g, &topics);
+    const struct consumer_lag lag = group_lag_judge(&passed);
     size_t points = 0;
     const struct image_topic *only =
         slice_is_null(t->topic) ? NULL : image_topic_named(t->view->image, t->topic);
@@ -74,22 +79,22 @@ static void add_group(struct table *t, const struct group_lag *g)
                          cell_number(g->stats->size),
                          cell_number(g->partial ? UNKNOWN : topics),
                          cell_number(g->coordinator),
-                         cell_number(topics > 0 ? lag : UNKNOWN),
-                         cell_number(lag >= 0 ? lag_ms : UNKNOWN),
-                         cell_number(reported),
-                         cell_number(lag_ms),
-                         cell_number(g->partial || g->has_gaps ? UNKNOWN : uncommitted),
+                         cell_whole(&lag, lag.lag),
+                         cell_whole(&lag, lag.lag_ms),
+                         cell_number(lag.lag),
+                         cell_number(lag.lag_ms),
+                         cell_number(g->partial || g->has_gaps ? UNKNOWN : lag.uncommitted),
                          cell_numbers(trend, topics > 0 ? points : 0),
                          cell_number(age_of(t, g->stats->commit_time_ms)),
                          cell_number(age_of(t, g->stats->outside_commit_time_ms)),
-                         cell_fraction(progress_per_second(read)),
-                         cell_fraction(progress_per_second(written)),
-                         cell_text(outlook.name),
-                         cell_number(outlook.catch_up_ms),
+                         cell_fraction(progress_per_second(lag.read_per_hour)),
+                         cell_fraction(progress_per_second(lag.written_per_hour)),
+                         cell_text(outlook_name(lag.outlook)),
+                         cell_number(lag.catch_up_ms),
                          cell_number(g->stats->rebalances_last_hour)};
     t->lacks_rows |= g->partial && !slice_is_null(t->topic); // it may have offsets in the topic
     if (topics > 0 || slice_is_null(t->topic))
-        TABLE_ADD(t, lag_ms / 60000, row); // whole minutes, so that rows do not change places all the time
+        TABLE_ADD(t, urgency_of(&lag), row);
 }
 
 static void fill_groups(struct table *t)
@@ -102,6 +107,42 @@ const struct table_type table_groups = {
     {"group", "state", "protocol", "members", "topics", "coordinator", "lag", "lag_ms", "lag_reported",
      "lag_ms_reported", "uncommitted_partitions", "lag_trend", "commit_age_ms", "outside_commit_age_ms",
      "read_rate", "write_rate", "outlook", "catch_up_ms", "rebalances_last_hour"},
+    SOURCE_GROUPS};
+
+static void add_topics(struct table *t, const struct group_lag *g)
+{
+    t->lacks_rows |= g->partial;
+    for (int32_t next = 0; next < g->offsets_count;) {
+        const struct group_lag part = group_lag_next_topic(g, &next);
+        const struct image_topic *topic = part.offsets->topic;
+        const struct consumer_lag lag = group_lag_judge(&part);
+        struct cell row[] = {cell_slice(g->stats->name),
+                             cell_slice(topic_name(topic)),
+                             cell_number(topic_partition_count(topic)),
+                             cell_whole(&lag, lag.lag),
+                             cell_whole(&lag, lag.lag_ms),
+                             cell_number(lag.lag),
+                             cell_number(lag.lag_ms),
+                             cell_number(g->has_gaps ? UNKNOWN : lag.uncommitted),
+                             cell_fraction(progress_per_second(lag.read_per_hour)),
+                             cell_fraction(progress_per_second(lag.written_per_hour)),
+                             cell_text(outlook_name(lag.outlook)),
+                             cell_number(lag.catch_up_ms),
+                             cell_bool(lag.abandoned > 0)};
+        if (passes(t->topic, topic_name(topic)))
+            TABLE_ADD(t, lag.lag < 0 ? -1 : urgency_of(&lag), row);
+    }
+}
+
+static void fill_group_topics(struct table *t)
+{
+    each_group(t, add_topics);
+}
+
+const struct table_type table_group_topics = {
+    fill_group_topics,
+    {"group", "topic", "partitions", "lag", "lag_ms", "lag_reported", "lag_ms_reported",
+     "uncommitted_partitions", "read_rate", "write_rate", "outlook", "catch_up_ms", "abandoned"},
     SOURCE_GROUPS};
 
 // Such as "orders 0, 1; payments 3".
@@ -177,8 +218,9 @@ static void add_offsets(struct table *t, const struct group_lag *g)
         moves |= o->committed >= 0 && o->read_per_hour > 0;
     for (const struct offset_lag *o = g->offsets; o < g->offsets + g->offsets_count; o++) {
         const member_stats *m = hmap_get_u64(&owners, partition_key(topic_id(o->topic), o->index));
-        bool stuck = moves && o->committed >= 0 && (m || g->stats->size == 0) &&
-                     is_standstill(o->lag_ms, progress_per_second(o->read_per_hour), count_expired(t, o));
+        const struct partition_lag facts = offset_lag_facts(o);
+        bool stuck =
+            moves && (m || g->stats->size == 0) && consumer_lag_stands_still(&facts, count_expired(t, o));
         m = m ? m : &nobody;
         struct cell row[] = {cell_slice(g->stats->name),
                              cell_slice(topic_name(o->topic)),
@@ -193,10 +235,11 @@ static void add_offsets(struct table *t, const struct group_lag *g)
                              cell_number(count_expired(t, o)),
                              cell_fraction(progress_per_second(o->read_per_hour)),
                              cell_fraction(progress_per_second(o->written_per_hour)),
-                             cell_bool(stuck)};
+                             cell_bool(stuck),
+                             cell_bool(o->abandoned)};
         if (passes(t->topic, topic_name(o->topic)) &&
-            (o->committed >= 0 || is_uncommitted(o) || m != &nobody))
-            TABLE_ADD(t, stuck, row);
+            (o->committed >= 0 || facts.position == LAG_UNCOMMITTED || m != &nobody))
+            TABLE_ADD(t, stuck - o->abandoned, row);
     }
     hmap_fini(&owners);
 }
@@ -209,7 +252,7 @@ static void fill_offsets(struct table *t)
 const struct table_type table_offsets = {fill_offsets,
                                          {"group", "topic", "partition", "committed", "end_offset", "lag",
                                           "lag_ms", "client_id", "host", "member_id", "expired", "read_rate",
-                                          "write_rate", "stuck"},
+                                          "write_rate", "stuck", "abandoned"},
                                          SOURCE_GROUPS};
 
 static void add_rebalances(struct table *t, const struct group_lag *g)

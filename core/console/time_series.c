@@ -215,21 +215,23 @@ static void record_traffic(const struct sample *sample, const struct round *prev
     arena_fini(&arena);
 }
 
-// Like lag_reported, it leaves out the partitions in which the group has no commit.
+// Like lag_reported, it leaves out the partitions in which the group has no commit, and abandoned topics.
+static double plotted_lag(const struct group_lag *g)
+{
+    struct consumer_lag lag = group_lag_judge(g);
+    return lag.unanswered > 0 ? UNKNOWN : (double)add_known(lag.lag, 0);
+}
+
 static void record_lag(const struct sample *sample, const struct group_lag *g)
 {
-    int64_t total = 0;
-    for (int32_t i = 0; i < g->offsets_count;) {
-        const struct image_topic *topic = g->offsets[i].topic;
-        int64_t lag = 0;
-        for (; i < g->offsets_count && g->offsets[i].topic == topic; i++)
-            lag = g->offsets[i].committed < 0 ? lag : add_whole(lag, g->offsets[i].lag);
-        record(sample, OF_GROUP_IN_TOPIC, series_key_of(topic, g->stats->name), &(double){(double)lag});
-        record(sample, OF_TOPIC_LAG, series_key_of(topic, SLICE_NULL), &(double){(double)lag});
-        total = add_whole(total, lag);
+    for (int32_t next = 0; next < g->offsets_count;) {
+        const struct group_lag part = group_lag_next_topic(g, &next);
+        double lag = plotted_lag(&part);
+        record(sample, OF_GROUP_IN_TOPIC, series_key_of(part.offsets->topic, g->stats->name), &lag);
+        record(sample, OF_TOPIC_LAG, series_key_of(part.offsets->topic, SLICE_NULL), &lag);
     }
     if (!g->partial)
-        record(sample, OF_GROUP, series_key_of(NULL, g->stats->name), &(double){(double)total});
+        record(sample, OF_GROUP, series_key_of(NULL, g->stats->name), &(double){plotted_lag(g)});
 }
 
 // The part of each share group's lag whose positions this broker stores.

@@ -108,21 +108,21 @@ static void add_traffic(struct view *v, const struct report *now)
     }
 }
 
+// A group that has read one partition and left has no whole lag, and must not hide the group that is behind.
+// So groups compete with the lag that they are known to have.
 static void add_group(struct view *v, const struct group_lag *g)
 {
-    for (int32_t i = 0; i < g->offsets_count;) {
-        const struct image_topic *topic = g->offsets[i].topic;
-        struct topic_view *t = hmap_get_uuid(&v->topics, topic_id(topic));
-        int64_t lag = g->has_gaps ? UNKNOWN : 0, reported = UNKNOWN;
-        for (; i < g->offsets_count && g->offsets[i].topic == topic; i++) {
-            lag = add_whole(lag, g->offsets[i].lag);
-            reported = add_known(reported, g->offsets[i].lag);
-        }
-        if (t && reported > t->lag_reported)
-            t->lag_reported = reported;
-        if (t && (t->groups++ == 0 || lag < 0 || (t->lag >= 0 && lag > t->lag))) {
-            t->lag = lag;
-            t->slowest_group = lag < 0 ? SLICE_NULL : g->stats->name;
+    for (int32_t next = 0; next < g->offsets_count;) {
+        const struct group_lag part = group_lag_next_topic(g, &next);
+        struct topic_view *t = hmap_get_uuid(&v->topics, topic_id(part.offsets->topic));
+        if (!t)
+            continue;
+        const struct consumer_lag lag = group_lag_judge(&part);
+        t->groups++;
+        if (lag.lag > t->lag_reported || (lag.lag >= 0 && lag.lag == t->lag_reported && t->lag < 0)) {
+            t->lag_reported = lag.lag;
+            t->lag = lag.partial ? UNKNOWN : lag.lag;
+            t->slowest_group = g->stats->name;
         }
     }
 }

@@ -26,9 +26,9 @@ struct topic_view {
     struct flow flow;             // the sum of its partitions
     struct flow sampled;          // between the last two rounds, which brokers before 0.6 tell too
     int64_t groups;               // with offsets in it
-    int64_t lag;                  // of the group that is furthest behind ...
-    struct slice slowest_group;   // ... which is this one
-    int64_t lag_reported;         // the largest sum over the partitions whose lag is known
+    int64_t lag;                  // of the slowest group
+    struct slice slowest_group;   // the one with the largest ...
+    int64_t lag_reported;         // ... sum over the partitions whose lag is known
 };
 
 struct view {

@@ -5,6 +5,7 @@
 #include "core/group/mirror/drill_offsets.h"
 #include "core/group/embedded.h"
 #include "core/group/footprint.h"
+#include "core/group/consumption.h"
 #include "core/group/offsets.h"
 #include "core/group/outside_commit.h"
 #include "core/group/streams/streams.h"
@@ -360,11 +361,27 @@ static void tell_age(const struct shard *s, struct shard_call *call, time_ms tim
         kp_tag_add_commit_age(tags, s->wall > time ? s->wall - time : 0, call->arena);
 }
 
+static void tell_consumption(const struct consumption *c, struct shard_call *call,
+                             const struct topic_offsets *stored, fetched_topic *to)
+{
+    struct topic_consumption topic = consumption_of_topic(c, stored);
+    if (topic.abandoned)
+        kp_tag_add_flag(&to->unknown_tags, KP_TAG_ABANDONED, call->arena);
+    for (int32_t i = 0; i < stored->count; i++) {
+        struct kp_unknown_tags *tags = &to->partitions[i].unknown_tags;
+        kp_tag_add_progress(tags, offsets_read_per_hour(&stored->items[i], c->now), call->arena);
+        kp_tag_add_commit_interval(tags, consumption_interval_ms(topic, &stored->items[i]), call->arena);
+    }
+}
+
 static void fetch_all(struct group *g, struct shard_call *call, const offset_query *in, offset_result *out)
 {
     bool for_mirror = kp_tag_has(&in->unknown_tags, KP_TAG_MIRROR);
     bool with_ages = !for_mirror && kp_tag_has(&in->unknown_tags, KP_TAG_COMMIT_AGE);
     bool with_rates = kp_tag_has(&in->unknown_tags, KP_TAG_PROGRESS);
+    struct consumption consumption;
+    if (with_rates)
+        consumption_open(&consumption, g, g->shard->wall);
     if (with_ages)
         tell_age(g->shard, call, offsets_outside_commit_time(g), &out->unknown_tags);
     out->topics = ARENA_ARRAY(call->arena, out->topics, hmap_count(&g->offsets));
@@ -386,10 +403,11 @@ static void fetch_all(struct group *g, struct shard_call *call, const offset_que
             tell_origin(g->shard, call, &stored->items[i], &to->partitions[i]);
         for (int32_t i = 0; with_ages && i < stored->count; i++)
             tell_age(g->shard, call, stored->items[i].committed_at, &to->partitions[i].unknown_tags);
-        for (int32_t i = 0; with_rates && i < stored->count; i++)
-            kp_tag_add_progress(&to->partitions[i].unknown_tags,
-                                offsets_read_per_hour(&stored->items[i], g->shard->wall), call->arena);
+        if (with_rates)
+            tell_consumption(&consumption, call, stored, to);
     }
+    if (with_rates)
+        consumption_close(&consumption);
 }
 
 static int16_t fetch_topic(struct shard *s, struct group *g, struct shard_call *call,

@@ -136,7 +136,9 @@ void offsets_replay(struct group *g, struct slice topic, partition_id partition,
                     const struct kp_offset_commit_value *value)
 {
     if (value) {
-        store(g, find_or_add(g, &g->offsets, topic, partition), value);
+        struct committed_offset *o = find_or_add(g, &g->offsets, topic, partition);
+        commit_interval_add(&o->interval, o->committed_at, value->commit_timestamp);
+        store(g, o, value);
         return;
     }
     remove_offset(&g->offsets, topic, partition);
@@ -160,7 +162,10 @@ void offsets_write(struct group *g, struct slice topic, partition_id partition,
                    const struct kp_offset_commit_value *value)
 {
     write_record(g, topic, partition, value);
-    offsets_replay(g, topic, partition, value);
+    if (value) // no consumer commits it, so the interval stays
+        store(g, find_or_add(g, &g->offsets, topic, partition), value);
+    else
+        offsets_replay(g, topic, partition, NULL);
 }
 
 static struct progress read_up_to(const struct committed_offset *before, log_offset offset, time_ms time)
@@ -177,13 +182,16 @@ void offsets_advance(struct group *g, struct slice topic, partition_id partition
     write_record(g, topic, partition, value);
     struct committed_offset *o = find_or_add(g, &g->offsets, topic, partition);
     struct progress read = read_up_to(o, value->offset, value->commit_timestamp);
+    commit_interval_add(&o->interval, o->committed_at, value->commit_timestamp);
     store(g, o, value);
     o->read = read;
 }
 
 int64_t offsets_read_per_hour(const struct committed_offset *o, time_ms now)
 {
-    return progress_per_hour(&o->read, o->committed_at > 0 ? now - o->committed_at : now);
+    int64_t idle_ms = o->committed_at > 0 ? now - o->committed_at : now;
+    bool is_due = idle_ms > commit_interval_ms(&o->interval); // the last step may have been an early one
+    return progress_per_hour(&o->read, is_due ? idle_ms : 0);
 }
 
 static void free_pending(struct pending_offsets *p)
@@ -281,6 +289,8 @@ static void commit_pending(struct pending_offsets *p)
             struct committed_offset replaced = *o;
             *o = t->items[i];
             o->read = read_up_to(&replaced, o->offset, o->committed_at);
+            o->interval = replaced.interval;
+            commit_interval_add(&o->interval, replaced.committed_at, o->committed_at);
             t->items[i] = replaced; // freed with the rest
         }
     }

@@ -4,6 +4,7 @@
 #define KRAFT_GROUP_OFFSETS_H
 
 #include "core/base/progress.h"
+#include "core/group/commit_interval.h"
 #include "core/group/state.h"
 #include "core/protocol/copied_offset.h"
 #include "core/protocol/gen/offset_commit_value.h"
@@ -18,8 +19,9 @@ struct committed_offset {
     struct slice metadata; // owned; the client's note
     uint64_t order;        // of its record in the log
     struct offset_origin origin;
-    struct slice before_drill; // owned; empty unless it was committed in a drill (drill_offsets.h)
-    struct progress read;      // by the commits of consumers; in memory only
+    struct slice before_drill;       // owned; empty unless it was committed in a drill (drill_offsets.h)
+    struct progress read;            // by the commits of consumers; in memory only
+    struct commit_interval interval; // the same, but a new coordinator learns it from the log
 };
 
 struct topic_offsets {

@@ -5,8 +5,8 @@
 #include "core/base/assert.h"
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
+#include "core/group/consumption.h"
 #include "core/group/embedded.h"
-#include "core/group/offsets.h"
 #include "core/group/share/share_group.h"
 #include "core/group/streams/streams.h"
 #include "core/shard/printable.h"
@@ -110,8 +110,27 @@ static int32_t count_offsets(const struct group *g)
     return count;
 }
 
+static void list_topic(const struct consumption *c, const struct topic_offsets *t, struct uuid id,
+                       group_row *row)
+{
+    struct topic_consumption topic = consumption_of_topic(c, t);
+    for (const struct committed_offset *o = t->items; o < t->items + t->count; o++) {
+        int64_t age_ms = o->committed_at > 0 && o->committed_at < c->now ? c->now - o->committed_at : 0;
+        if (o->committed_at > row->commit_time_ms)
+            row->commit_time_ms = o->committed_at;
+        row->offsets[row->offsets_count++] = (struct kp_describe_broker_stats_response_position){
+            .topic_id = id,
+            .partition_index = o->partition,
+            .offset = o->offset,
+            .read_per_hour = offsets_read_per_hour(o, c->now),
+            .commit_age_ms = o->committed_at > 0 ? age_ms : -1,
+            .commit_interval_ms = (int32_t)consumption_interval_ms(topic, o),
+            .abandoned = topic.abandoned};
+    }
+}
+
 // Lists all offsets of the group or none, so that sums over them are right.
-static void list_offsets(const struct group *g, struct group_summary *s, group_row *row)
+static void list_offsets(struct group *g, struct group_summary *s, group_row *row)
 {
     int32_t count = count_offsets(g);
     row->outside_commit_time_ms = offsets_outside_commit_time(g);
@@ -122,20 +141,17 @@ static void list_offsets(const struct group *g, struct group_summary *s, group_r
     }
     s->offsets_left -= count;
     row->offsets = ARENA_ARRAY(s->arena, row->offsets, count);
+    struct consumption consumption;
+    consumption_open(&consumption, g, s->now);
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&g->offsets, &at));) {
         const struct topic_offsets *t = slot->value;
         const struct image_topic *topic = image_topic_named(g->shard->image, t->name);
-        for (int32_t i = 0; topic && offsets_of(g, t->name) && i < t->count; i++) {
-            if (t->items[i].committed_at > row->commit_time_ms)
-                row->commit_time_ms = t->items[i].committed_at;
-            row->offsets[row->offsets_count++] = (struct kp_describe_broker_stats_response_position){
-                .topic_id = topic_id(topic),
-                .partition_index = t->items[i].partition,
-                .offset = t->items[i].offset,
-                .read_per_hour = s->detailed ? offsets_read_per_hour(&t->items[i], s->now) : -1};
-        }
+        if (topic && offsets_of(g, t->name))
+            list_topic(&consumption, t, topic_id(topic), row);
     }
+    consumption_close(&consumption);
+    arena_reset(&g->shard->scratch); // no step is running
 }
 
 static void reserve(struct group_summary *s, size_t more)

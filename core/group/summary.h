@@ -13,7 +13,7 @@ struct group_summary {
     struct kp_describe_broker_stats_response *out; // groups and what was left out are filled
     struct arena *arena;                           // holds them
     time_ms now;
-    bool detailed;                      // with the rates of reading, and the causes of rebalances
+    bool detailed;                      // with the causes of rebalances
     size_t capacity;                    // of out->groups
     int32_t offsets_left, members_left; // how many more may be listed
     int32_t groups_max;                 // with members, and as many without

@@ -5,6 +5,7 @@
 
 #define MANAGER "kafka_coordinator_group_groupmetadatamanager_numgroups"
 
+// Those before LAG_TIME are kafka_exporter's, and cover abandoned topics as they do there.
 enum figure { COMMITTED, LAG, LAG_TIME, UNCOMMITTED };
 
 static const struct family {
@@ -21,7 +22,7 @@ static const struct family {
     {"kafka_consumergroup_lag_sum", "consumergroup", LAG, true,
      "Lag over the partitions with a commit; absent while one of those lags is unknown."},
     {"kraft_consumer_group_lag_seconds", "group", LAG_TIME, false,
-     "Age of the oldest batch that is not consumed."},
+     "Age of the oldest batch that is not consumed; absent for a topic that no member reads any more."},
     {"kraft_consumer_group_uncommitted_partitions", "group", UNCOMMITTED, true,
      "Partitions with records in which the group has no commit. The lag leaves them out."},
 };
@@ -33,7 +34,7 @@ static const struct offset_lag *write_topic(struct exposition *e, const struct f
     struct slice labels = exposition_label(e, group, "topic", topic_name(o->topic));
     int64_t sum = 0, parts = 0;
     for (const struct image_topic *topic = o->topic; o < end && o->topic == topic; o++) {
-        if (o->committed < 0 && f->figure != UNCOMMITTED)
+        if ((o->committed < 0 && f->figure != UNCOMMITTED) || (o->abandoned && f->figure >= LAG_TIME))
             continue;
         int64_t value = (int64_t[]){o->committed, o->lag, o->lag_ms, is_uncommitted(o)}[f->figure];
         sum = add_whole(sum, value);
@@ -62,6 +63,26 @@ static void write_offsets(struct exposition *e, const struct family *f, const st
         struct slice label = exposition_label(e, NO_LABELS, f->group_label, g->stats->name);
         for (const struct offset_lag *o = g->offsets, *end = o + g->offsets_count; o < end;)
             o = write_topic(e, f, label, o, end);
+    }
+}
+
+static void write_outlooks(struct exposition *e, const struct round *r)
+{
+    exposition_family(
+        e, "kraft_consumer_group_keeping_up",
+        "1 if the outlook in the topic is caught up or keeping up; absent while it is unknown.");
+    for (int32_t i = 0; i < r->groups_count; i++) {
+        const struct group_lag *g = &r->groups[i];
+        if (g->coordinator != e->monitor->config->id || is_share_group(g->stats))
+            continue;
+        struct slice label = exposition_label(e, NO_LABELS, "group", g->stats->name);
+        for (int32_t next = 0; next < g->offsets_count;) {
+            const struct group_lag part = group_lag_next_topic(g, &next);
+            enum outlook outlook = group_lag_judge(&part).outlook;
+            if (outlook != OUTLOOK_UNKNOWN)
+                exposition_sample(e, exposition_label(e, label, "topic", topic_name(part.offsets->topic)),
+                                  outlook <= OUTLOOK_KEEPING_UP);
+        }
     }
 }
 
@@ -122,4 +143,5 @@ void metrics_groups(struct exposition *e)
     write_commit_times(e, own);
     for (size_t i = 0; i < COUNT_OF(families); i++)
         write_offsets(e, &families[i], r);
+    write_outlooks(e, r);
 }

@@ -70,6 +70,7 @@ static const struct route {
     {"/api/v1/mirrored", CONSOLE_API, .table = &table_mirrored},
     {"/api/v1/uncopied", CONSOLE_API, .table = &table_uncopied},
     {"/api/v1/groups", CONSOLE_API, .table = &table_groups},
+    {"/api/v1/group-topics", CONSOLE_API, .table = &table_group_topics},
     {"/api/v1/members", CONSOLE_API, .table = &table_members},
     {"/api/v1/rebalances", CONSOLE_API, .table = &table_rebalances},
     {"/api/v1/offsets", CONSOLE_API, .table = &table_offsets},

@@ -11,6 +11,7 @@
 #ifndef KRAFT_MONITOR_SURVEY_H
 #define KRAFT_MONITOR_SURVEY_H
 
+#include "core/base/consumer_lag.h"
 #include "core/base/hmap.h"
 #include "core/metadata/image.h"
 #include "core/console/day_series.h"
@@ -80,6 +81,9 @@ struct offset_lag {
     struct offset_lag *next; // with the same leader
     int32_t finished;        // of a share group: offsets from `committed` on that do not count as lag
     int64_t read_per_hour, written_per_hour;
+    int64_t commit_age_ms, commit_interval_ms; // 0 in a share group
+    bool no_records;                           // at most transaction markers are left
+    bool abandoned;                            // no member reads the topic
 };
 
 struct group_lag {
@@ -119,6 +123,7 @@ struct backlog {
     int64_t age_ms; // of the first record, when the leader was asked
     int64_t written_per_hour;
     mono_us asked;
+    bool no_records; // at most transaction markers lie between the offset and the end
 };
 
 struct report {
@@ -209,6 +214,10 @@ struct latency round_measure_latency(const struct round *previous, struct round 
 // survey_lag.c
 void round_list_offsets(struct round *r); // fills `groups` and the reports' `offsets`
 void report_add_offset(struct report *leader, struct offset_lag *o);
+struct partition_lag offset_lag_facts(const struct offset_lag *o);
+// The offsets of the group's next topic, from *next on, which it advances. It has none after the last topic.
+struct group_lag group_lag_next_topic(const struct group_lag *g, int32_t *next);
+struct consumer_lag group_lag_judge(const struct group_lag *g);
 
 // survey_backlogs.c. The request lists the leader's positions that `previous` has no valid answer for.
 stats_request round_backlog_request(struct round *r, struct report *leader, const struct round *previous);

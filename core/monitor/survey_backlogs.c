@@ -10,6 +10,7 @@
 #include "core/server/liveness/failure_detector.h"
 
 #define MARGIN_MS 1000 // between the last change and an answer that is kept
+#define RATE_MS 30000  // that a rate covers; an answer is kept for longer only if nothing is written
 
 _Static_assert(sizeof(struct backlog_key) == 32, "keys are compared as bytes, so they have no padding");
 
@@ -37,7 +38,7 @@ static void list_backlogs(struct round *r, struct report *leader, mono_us now)
     struct backlog *all = arena_alloc(&r->arena, (size_t)leader->offsets_count * sizeof *all);
     size_t count = 0;
     for (const struct offset_lag *o = leader->offsets; o; o = o->next)
-        all[count++] = (struct backlog){key_of(o), UNKNOWN, UNKNOWN, UNKNOWN, now};
+        all[count++] = (struct backlog){key_of(o), UNKNOWN, UNKNOWN, UNKNOWN, now, false};
     qsort(all, count, sizeof *all, compare_keys);
     leader->backlogs = all;
     for (size_t i = 0; i < count; i++)
@@ -81,6 +82,7 @@ void round_take_backlogs(const struct report *leader, const stats_response *resp
             continue;
         b->end = response->backlogs[taken].end_offset;
         b->written_per_hour = response->backlogs[taken].written_per_hour;
+        b->no_records = response->backlogs[taken].no_records;
         b->age_ms = response->backlogs[taken++].age_ms;
     }
 }
@@ -90,7 +92,8 @@ static void measure(struct offset_lag *o, const struct backlog *b, mono_us now)
     if (!b || b->end < 0)
         return;
     o->end = b->end;
-    o->written_per_hour = b->written_per_hour;
+    o->no_records = b->no_records;
+    o->written_per_hour = (int64_t)(now - b->asked) / 1000 < RATE_MS ? b->written_per_hour : 0;
     if (o->committed < 0) {
         o->lag = o->lag_ms = o->end == 0 ? 0 : UNKNOWN;
         return;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Lists the groups' committed offsets, and the leader that knows the end behind each.
+// Lists the groups' committed offsets, and the leader that knows the end behind each, and sums them up.
 #include "core/monitor/monitor_priv.h"
 
 void report_add_offset(struct report *leader, struct offset_lag *o)
@@ -9,15 +9,27 @@ void report_add_offset(struct report *leader, struct offset_lag *o)
     leader->offsets_count++;
 }
 
-static void add_offset(struct round *r, struct group_lag *g, const struct image_topic *t, partition_id index,
-                       log_offset committed, int64_t read_per_hour)
+typedef struct kp_describe_broker_stats_response_position position_stats;
+
+static void add_offset(struct round *r, struct group_lag *g, const struct image_topic *t,
+                       const position_stats *at)
 {
-    const struct image_partition *p = t && index >= 0 ? topic_partition(t, index) : NULL;
+    const struct image_partition *p = topic_partition(t, at->partition_index);
     if (!p)
         return;
     struct offset_lag *o = &g->offsets[g->offsets_count++];
     struct report *leader = round_report(r, p->leader);
-    *o = (struct offset_lag){t, index, committed, UNKNOWN, UNKNOWN, UNKNOWN, NULL, 0, read_per_hour, UNKNOWN};
+    *o = (struct offset_lag){.topic = t,
+                             .index = at->partition_index,
+                             .committed = at->offset,
+                             .end = UNKNOWN,
+                             .lag = UNKNOWN,
+                             .lag_ms = UNKNOWN,
+                             .read_per_hour = at->read_per_hour,
+                             .written_per_hour = UNKNOWN,
+                             .commit_age_ms = at->commit_age_ms,
+                             .commit_interval_ms = at->commit_interval_ms,
+                             .abandoned = at->abandoned};
     if (leader)
         report_add_offset(leader, o);
 }
@@ -25,7 +37,7 @@ static void add_offset(struct round *r, struct group_lag *g, const struct image_
 // A topic that a group has commits in or is assigned.
 struct read_topic {
     const struct image_topic *topic;
-    const struct kp_describe_broker_stats_response_position *commits;
+    const position_stats *commits;
     int32_t commits_count;
 };
 
@@ -61,13 +73,15 @@ static void add_topic(struct round *r, struct group_lag *g, const struct read_to
         partition_id index = read->commits[i].partition_index;
         if (read->commits[i].offset < 0 || index < 0 || index >= count || (committed && committed[index]))
             continue;
-        add_offset(r, g, read->topic, index, read->commits[i].offset, read->commits[i].read_per_hour);
+        add_offset(r, g, read->topic, &read->commits[i]);
         if (committed)
             committed[index] = true;
     }
-    for (partition_id index = 0; committed && index < count; index++)
-        if (!committed[index])
-            add_offset(r, g, read->topic, index, UNKNOWN, UNKNOWN);
+    position_stats none = {
+        .offset = UNKNOWN, .read_per_hour = UNKNOWN, .abandoned = read->commits && read->commits->abandoned};
+    for (; committed && none.partition_index < count; none.partition_index++)
+        if (!committed[none.partition_index])
+            add_offset(r, g, read->topic, &none);
 }
 
 // `spare` is how many more partitions without a commit the round may list.
@@ -107,4 +121,50 @@ void round_list_offsets(struct round *r)
         for (int32_t i = 0; i < from->stats.groups_count; i++)
             add_group(r, &from->stats.groups[i], from->broker->id, &spare);
     }
+}
+
+static enum lag_position position_of(const struct offset_lag *o)
+{
+    if (o->abandoned)
+        return LAG_ABANDONED;
+    if (o->committed < 0)
+        return is_uncommitted(o) ? LAG_UNCOMMITTED : LAG_UNUSED;
+    if (o->lag < 0)
+        return LAG_UNANSWERED;
+    return o->lag > 0 && o->no_records ? LAG_AT_MARKERS : LAG_MEASURED;
+}
+
+struct partition_lag offset_lag_facts(const struct offset_lag *o)
+{
+    return (struct partition_lag){.topic = topic_name(o->topic),
+                                  .position = position_of(o),
+                                  .lag = o->lag,
+                                  .lag_ms = o->lag_ms,
+                                  .read_per_hour = o->read_per_hour,
+                                  .written_per_hour = o->written_per_hour,
+                                  .commit_age_ms = o->commit_age_ms,
+                                  .commit_interval_ms = o->commit_interval_ms};
+}
+
+struct group_lag group_lag_next_topic(const struct group_lag *g, int32_t *next)
+{
+    struct group_lag part = *g;
+    part.offsets = *next < g->offsets_count ? &g->offsets[*next] : NULL;
+    part.offsets_count = 0;
+    for (; part.offsets && *next < g->offsets_count && g->offsets[*next].topic == part.offsets->topic;
+         ++*next)
+        part.offsets_count++;
+    return part;
+}
+
+struct consumer_lag group_lag_judge(const struct group_lag *g)
+{
+    struct lag_sum sum = {0};
+    for (int32_t i = 0; i < g->offsets_count; i++) {
+        struct partition_lag facts = offset_lag_facts(&g->offsets[i]);
+        consumer_lag_add(&sum, &facts);
+    }
+    struct consumer_lag lag = consumer_lag_judge(&sum);
+    lag.partial |= g->has_gaps;
+    return lag;
 }

@@ -4,17 +4,37 @@
 
 #include "core/base/bytes.h"
 
+static void add_figure(struct kp_unknown_tags *tags, uint32_t tag, int64_t figure, struct arena *arena)
+{
+    uint8_t value[sizeof figure];
+    bytes_store_be64(value, (uint64_t)figure);
+    kp_tag_add(tags, tag, slice_of(value, sizeof value), arena);
+}
+
+static int64_t get_figure(const struct kp_unknown_tags *tags, uint32_t tag)
+{
+    struct slice value = kp_tag_get(tags, tag);
+    return value.len >= sizeof(int64_t) ? (int64_t)bytes_load_be64(value.data) : -1;
+}
+
 void kp_tag_add_progress(struct kp_unknown_tags *tags, int64_t per_hour, struct arena *arena)
 {
-    uint8_t value[sizeof per_hour];
-    bytes_store_be64(value, (uint64_t)per_hour);
-    kp_tag_add(tags, KP_TAG_PROGRESS, slice_of(value, sizeof value), arena);
+    add_figure(tags, KP_TAG_PROGRESS, per_hour, arena);
 }
 
 int64_t kp_tag_get_progress(const struct kp_unknown_tags *tags)
 {
-    struct slice value = kp_tag_get(tags, KP_TAG_PROGRESS);
-    return value.len >= sizeof(int64_t) ? (int64_t)bytes_load_be64(value.data) : -1;
+    return get_figure(tags, KP_TAG_PROGRESS);
+}
+
+void kp_tag_add_commit_interval(struct kp_unknown_tags *tags, int64_t ms, struct arena *arena)
+{
+    add_figure(tags, KP_TAG_COMMIT_INTERVAL, ms, arena);
+}
+
+int64_t kp_tag_get_commit_interval(const struct kp_unknown_tags *tags)
+{
+    return get_figure(tags, KP_TAG_COMMIT_INTERVAL);
 }
 
 void kp_tag_add_rebalances(struct kp_unknown_tags *tags, struct kp_describe_broker_stats_response_group row,

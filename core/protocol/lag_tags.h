@@ -20,4 +20,12 @@ void kp_tag_add_rebalances(struct kp_unknown_tags *tags, struct kp_describe_brok
 const struct kp_describe_broker_stats_response_group *
 kp_tag_get_rebalances(const struct kp_unknown_tags *tags, struct arena *arena); // NULL: not told
 
+// Per partition of an OffsetFetch response that has KP_TAG_PROGRESS: the milliseconds between its commits.
+#define KP_TAG_COMMIT_INTERVAL 10092
+void kp_tag_add_commit_interval(struct kp_unknown_tags *tags, int64_t ms, struct arena *arena);
+int64_t kp_tag_get_commit_interval(const struct kp_unknown_tags *tags); // -1: unknown
+
+// A flag per topic of such a response: the group has members, and none of them reads the topic.
+#define KP_TAG_ABANDONED 10093
+
 #endif

@@ -248,12 +248,12 @@ groups:
           runbook: See the produce stages on the dashboard. Local time points to this broker; remote time to a flush, a follower or a move (`kraft-admin rebalance --status`).
 
       - alert: KraftConsumerLagging
-        expr: max by (kafka_cluster, group, topic) (kraft_consumer_group_lag_seconds) > 300
+        expr: max by (kafka_cluster, group, topic) (kraft_consumer_group_lag_seconds) > 300 unless on (kafka_cluster, group, topic) kraft_consumer_group_keeping_up == 1
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: 'Group {{ printf "%q" $labels.group }} is {{ humanizeDuration $value }} behind on {{ $labels.topic }}'
-          description: A group has been over 5 minutes behind for 15 minutes.
+          description: A group has been over 5 minutes behind for 15 minutes, and its commit interval does not explain that.
           runbook: Run `kraft-admin groups describe`. Start or add consumers, or remove an abandoned group with `kraft-admin groups delete`.
 
       - alert: KraftShareGroupLagging

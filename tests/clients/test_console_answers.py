@@ -89,6 +89,7 @@ def test_a_group_shows_its_outlook_its_rebalances_and_a_day(node, page):
     go(page, group=AWKWARD)
     until("the cause", lambda: page.texts("#table-rebalances td")[1:] == ["1", AWKWARD, kraft.HOST, "joined"])
     assert "1 rebalance in the last hour" in page.texts("#facts > span")
+    until("the lag by topic", lambda: page.texts("#table-group-topics td")[:3] == ["mail", "1", "50,000"])
     page.click("#span-day")
     until("the day", lambda: page.evaluate("day.points.at(-1)?.lag") == 50000)
     picture(page, "group-rebalances")

@@ -101,6 +101,17 @@ def test_the_alerts_of_tiered_storage_fire_only_for_lasting_trouble(tmp_path):
 
 
 @needs('promtool')
+def test_a_time_lag_alerts_unless_the_group_keeps_up(tmp_path):
+    series = {f'kraft_consumer_group_lag_seconds{{group="{group}",topic="t",partition="0"}}': '400x20' for group in ('hourly', 'slow', 'unknown')}
+    series |= {f'kraft_consumer_group_keeping_up{{group="{group}",topic="t"}}': values for group, values in (('hourly', '1x20'), ('slow', '0x20'))}
+    test = {'interval': '1m', 'input_series': [{'series': name, 'values': values} for name, values in series.items()],
+            'promql_expr_test': [{'expr': 'count by (group) (ALERTS{alertname="KraftConsumerLagging",alertstate="firing"})', 'eval_time': '20m',
+                                  'exp_samples': [{'labels': f'{{group="{group}"}}', 'value': 1} for group in ('slow', 'unknown')]}]}
+    (tmp_path / 'tests.yml').write_text(json.dumps({'rule_files': [str(FILES / 'alerts.yml')], 'tests': [test]}))
+    subprocess.run(['promtool', 'test', 'rules', tmp_path / 'tests.yml'], check=True)
+
+
+@needs('promtool')
 def test_one_alert_names_a_slow_broker_and_none_fires_for_maintenance(tmp_path):
     def run(reason, alerts, seconds=88, **more):
         values = {f'kraft_broker_demoted{{broker="3",reason="{reason}",kafka_cluster="c"}}': 1,

@@ -73,7 +73,7 @@ const SUBJECTS = {
       ...row.protected ? [el('a', {href: hashOf({topic: row.topic, tab: 'config'})}, el('b', {}, 'protected'))] : [], ...retentionFacts(row), ...rateFacts(row)],
   },
   group: {
-    tabs: {overview: ['offsets', 'shares', 'rebalances', 'members']}, plots: [['Lag', 'lag', count]], buttons: groupButtons,
+    tabs: {overview: ['group-topics', 'members', 'offsets', 'shares', 'rebalances']}, plots: [['Lag', 'lag', count]], buttons: groupButtons,
     facts: row => [state(row.state), span('', `${row.protocol} protocol`), counted(row.members, 'member'), counted(row.topics, 'topic'),
       span('', 'lag ', el('b', {}, atLeast(row.lag, row.lag_reported, count))), ...row.lag_ms === null ? [] : [fact(row.lag_ms, duration, 'behind')],
       ...row.outlook === null ? [] : [outlook(row.outlook, row)], fact(row.read_rate, perSecond, 'read'), fact(row.write_rate, perSecond, 'written'),

@@ -135,6 +135,12 @@ NUMERIC.push(perSecond, quotaValue, committedLink);
 const PROGRESS = [['Read', 'read_rate', perSecond, false], ['Written', 'write_rate', perSecond, false]];
 const OUTLOOK_TONES = {'caught up': 'good', 'keeping up': 'good', 'catching up': 'busy'};
 const outlook = (name, {catch_up_ms: ms}) => span(`state ${OUTLOOK_TONES[name] ?? 'warning'}`, ms ? `catches up in ${duration(ms)}` : name);
+const ABANDONED = 'No member reads this topic, so it is not in the lag of the group.';
+const abandonedMark = ({group, topic}) => el('span', {class: 'state idle aside',
+  title: `${ABANDONED} To drop its offsets: ${adminCommand('groups', 'delete-offsets', option('group', group), option('topic', topic))}`}, 'abandoned');
+const GROUP_TOPIC = ['Topic', 'topic', (topic, row) => row.abandoned ? span('', link('topic')(topic), abandonedMark(row)) : link('topic')(topic)];
+// The members of one service share a client id, so the end of the member id tells them apart.
+const owner = (client, {member_id: id}) => span('', titled(client, id), el('span', {class: 'soft aside', title: id}, `…${visible(id.slice(-6))}`));
 
 function mirrorState(name, {source_reached: reached, problem, stopped}) {
   if (name !== 'mirroring') return state(name);
@@ -186,6 +192,11 @@ const TABLES = {
       ['Members', 'members', count], ['Topics', 'topics', count, false], ...LAG, ...PROGRESS, ['Outlook', 'outlook', outlook],
       ['Rebalances/h', 'rebalances_last_hour', count], ['Last commit', 'commit_age_ms', recently, false], ['Trend', 'lag_trend', trend]],
   },
+  'group-topics': {
+    title: 'Lag by topic', empty: 'No group reads a topic.', partial: unlisted('Topics'), optional: true,
+    columns: [['Group', 'group', link('group')], GROUP_TOPIC, ['Partitions', 'partitions', count], ...LAG, ...PROGRESS, ['Outlook', 'outlook', outlook],
+      ['Without a commit', 'uncommitted_partitions', count, false]],
+  },
   rebalances: {
     title: 'Recent rebalances', empty: 'None is remembered.', partial: 'Rebalances may be missing: a coordinator has not reported them.',
     columns: [['Group', 'group', link('group')], ['When', 'time_ms', time => titled(ago(time), moment(time))],
@@ -199,8 +210,8 @@ const TABLES = {
   },
   offsets: {
     title: 'Offsets', empty: 'No committed offsets are listed.', searchable: true, partial: unlisted('Offsets'),
-    columns: [['Group', 'group', link('group')], TOPIC, PARTITION, ['Committed', 'committed', committedLink], ['End offset', 'end_offset', count], ...LAG,
-      ...PROGRESS, ['Expired', 'expired', expired, false], ['Owner', 'client_id', (client, row) => titled(client, row.member_id)], ['Host', 'host', host]],
+    columns: [['Group', 'group', link('group')], GROUP_TOPIC, PARTITION, ['Committed', 'committed', committedLink], ['End offset', 'end_offset', count], ...LAG,
+      ...PROGRESS, ['Expired', 'expired', expired, false], ['Owner', 'client_id', owner], ['Host', 'host', host]],
   },
   shares: {
     title: 'Share partitions', empty: 'No share group reads a topic.', searchable: true, partial: unlisted('Partitions'), optional: true,

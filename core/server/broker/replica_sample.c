@@ -120,10 +120,12 @@ static int64_t age_of(const uint8_t *batch, time_ms now)
     return written < now ? now - written : 0;
 }
 
-log_offset replica_sample_backlog(struct broker *b, struct partition *p, log_offset offset, int64_t *age_ms)
+log_offset replica_sample_backlog(struct broker *b, struct partition *p, log_offset offset, int64_t *age_ms,
+                                  bool *no_records)
 {
     log_offset end = -1;
     *age_ms = -1;
+    *no_records = false;
     bool again = true;
     bool read_ahead = false; // some file systems, such as overlayfs, never report pages as cached
     for (int i = 0; again && i < READS_MAX; i++) {
@@ -140,6 +142,7 @@ log_offset replica_sample_backlog(struct broker *b, struct partition *p, log_off
             again = range.file ? plog_range_readahead(&range) == 0 : partition_load(p) == KE_NONE;
         } else if (err == 0 && !verify) {
             *age_ms = 0;
+            *no_records = true;
         } else if (err == 0) {
             uint8_t *batch = mem_alloc(range.len);
             if (plog_verify_run(verify, batch) == 0) {

@@ -54,14 +54,17 @@ class Mailer(group_wire.Member):
 
 def test_a_lagging_group(site):
     site.start(1)
-    site.fill('mail', 100, '-p 1')
+    site.create_topic('mail', [[1]])
+    site.produce('mail', wire.batch([b'mail'] * 20000, time=int(time.time() - 1000) * 1000))
+    site[1].stop()  # so that the backlog is not in the rate of writing
+    site[1].start()
     port = group_wire.coordinator(site.nodes, 'mailer').port
     with Mailer(port, 'mailer') as first, Mailer(port, 'mailer') as second:
         first.join_alone()
         first.commit('mail', 1)
         first.call(13, 0, wire.string('mailer') + wire.string(first.id))  # LeaveGroup
         site.admin('groups describe mailer')  # the leader has now seen the log's end
-        site.write('mail', 2000)
+        site.write('mail', 200)
         second.join_alone()
         second.commit('mail', 2)
     with site.page('lagging-group') as page:

@@ -28,7 +28,8 @@ void groups_read_offsets(struct group_client *g, struct group_batch batch, enum 
 // ---- groups_lag.c
 // Adds the lag to each group's `summary`, and sets its `rows`. "lag_partial" marks a sum that lacks some
 // partitions, and "uncommitted" lists those with records and without a commit. Both also get "commit_age_ms"
-// and "expired", and the rates. The summary gets its outlook and its rebalances.
+// and "expired", and the rates. The summary gets its outlook, its rebalances, "member_count", and the
+// "abandoned_topics" that the sums leave out. A row in which the group stands still gets "stuck".
 void groups_add_lag(struct group_client *g, struct group_batch batch);
 void groups_forget_lag(json_t *group);
 // Warns if a consumer that assigns partitions itself has lately committed in the table's partitions, or in
@@ -39,7 +40,8 @@ void groups_warn_of_use(struct group_client *g, const struct group_entry *e,
 void groups_add_owners(json_t *table, const json_t *group); // a row for each assigned partition
 
 // ---- groups_stuck.c
-// Adds "stuck" and "held_by" to the "partitions" of an array of groups. May reset the arena of the command.
+// Confirms "stuck" and adds "held_by" in the "partitions" of an array of groups. May reset the arena of the
+// command.
 void groups_find_stuck(struct admin *a, const json_t *groups);
 void groups_explain_stuck(const json_t *group); // on standard error
 

@@ -4,6 +4,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "core/base/shell_word.h"
 #include "core/base/unit_text.h"
 #include "core/metadata/topic_name.h"
 #include "tools/kraft-admin/topics/configs.h"
@@ -24,13 +25,13 @@
 static const struct view offsets_view = {.line = HEADLINE,
                                          .rows = "partitions",
                                          .columns = {{"TOPIC", "{topic}"},
-                                                     {"PARTITION", "{partition}"},
+                                                     {TABLE_VITAL "PARTITION", "{partition}"},
                                                      {"COMMITTED", "{committed_offset|-}"},
                                                      {TABLE_MINOR "END", "{end_offset|-}"},
-                                                     {"LAG", "{lag|-}"},
-                                                     {"TIME LAG", "{lag_time|-}"},
+                                                     {TABLE_VITAL "LAG", "{lag|-}"},
+                                                     {TABLE_VITAL "TIME LAG", "{lag_time|-}"},
                                                      {"LAST COMMIT", "{commit_age|-}"},
-                                                     {"HOST", "{host|-}"},
+                                                     {TABLE_VITAL "HOST", "{host|-}"},
                                                      {"MEMBER", "{member_id|-}"},
                                                      {"READ/S", "{read_rate|-}"},
                                                      {"WRITTEN/S", "{write_rate|-}"}}};
@@ -38,11 +39,11 @@ static const struct view share_view = {.line = HEADLINE,
                                        .pairs = "configs",
                                        .rows = "partitions",
                                        .columns = {{"TOPIC", "{topic}"},
-                                                   {"PARTITION", "{partition}"},
+                                                   {TABLE_VITAL "PARTITION", "{partition}"},
                                                    {"START", "{committed_offset|-}"},
                                                    {TABLE_MINOR "END", "{end_offset|-}"},
-                                                   {"LAG", "{lag|-}"},
-                                                   {"TIME LAG", "{lag_time|-}"},
+                                                   {TABLE_VITAL "LAG", "{lag|-}"},
+                                                   {TABLE_VITAL "TIME LAG", "{lag_time|-}"},
                                                    {"IN FLIGHT", "{in_flight|-}"},
                                                    {"REDELIVERED", "{redelivered|-}"},
                                                    {"OLDEST", "{oldest_offset|-}"},
@@ -56,14 +57,14 @@ static const struct view members_view = {.line = HEADLINE,
                                          .columns = {{"MEMBER", "{member_id}"},
                                                      {"INSTANCE", "{instance_id|-}"},
                                                      {"CLIENT", "{client_id|-}"},
-                                                     {"HOST", "{host}"},
-                                                     {"ASSIGNMENT", "{assignment_text|-}"}}};
+                                                     {TABLE_VITAL "HOST", "{host}"},
+                                                     {TABLE_VITAL "ASSIGNMENT", "{assignment_text|-}"}}};
 static const struct view threads_view = {.line = HEADLINE,
                                          .rows = "members",
                                          .columns = {{"MEMBER", "{member_id}"},
                                                      {"INSTANCE", "{instance_id|-}"},
                                                      {"PROCESS", "{process_id|-}"},
-                                                     {"HOST", "{host}"},
+                                                     {TABLE_VITAL "HOST", "{host}"},
                                                      {"ACTIVE", "{active_tasks_text|-}"},
                                                      {"STANDBY", "{standby_tasks_text|-}"}}};
 
@@ -82,6 +83,8 @@ static void explain_stalls(struct admin *a, const json_t *rows)
     const json_t *row;
     for (size_t i = 0; (row = json_array_get(rows, i)); i++) {
         const char *topic = field_text(row, "topic"), *error = field_text(row, "dead_letter_error");
+        if (json_is_true(json_object_get(row, "abandoned")))
+            continue;
         if (json_is_true(json_object_get(row, "beyond_end")))
             (void)admin_refused(
                 a,
@@ -110,6 +113,26 @@ static void explain_stalls(struct admin *a, const json_t *rows)
                                 "share.partition.max.record.locks",
                                 topic, field_number(row, "partition"), field_number(row, "committed_offset"));
     }
+}
+
+static void explain_abandoned(struct admin *a, const json_t *group)
+{
+    const json_t *topic;
+    for (size_t i = 0; (topic = field_at(group, "abandoned_topics", i)); i++)
+        (void)admin_refused(a,
+                            "no member reads %s, so it is not in the lag. To drop its offsets, run: "
+                            "kraft-admin groups delete-offsets --group=%s --topic=%s",
+                            json_string_value(topic), SHELL_WORD(field_text(group, "group")),
+                            json_string_value(topic));
+}
+
+// Kafka's protocol has the slash of Java's addresses, and so has the JSON answer.
+static void strip_slashes(const json_t *rows)
+{
+    json_t *row;
+    for (size_t i = 0; (row = json_array_get(rows, i)); i++)
+        if (*field_text(row, "host") == '/')
+            json_object_set_new(row, "host", json_string(field_text(row, "host") + 1));
 }
 
 static int refuse_unknown(struct admin *a, const char *id)
@@ -153,7 +176,7 @@ static void print_causes(json_t *group, FILE *out)
                     {TABLE_MINOR "GENERATION", "{generation}"},
                     {"CLIENT", "{client_id|-}"},
                     {"HOST", "{host|-}"},
-                    {"REASON", "{reason}"}}};
+                    {TABLE_VITAL "REASON", "{reason}"}}};
     if (*field_text(group, "outlook") && field_number(group, "lag") > 0)
         view_print(field_number(group, "catch_up_ms") > 0 ? &estimate : &outlook, group, out);
     if (field_at(group, "rebalances", 0))
@@ -169,6 +192,9 @@ static void print_group(struct admin *a, json_t *group)
     bool share = strcmp(field_text(group, "type"), "share") == 0;
     const struct view *members =
         strcmp(field_text(group, "type"), "streams") == 0 ? &threads_view : &members_view;
+    strip_slashes(json_object_get(group, "partitions"));
+    strip_slashes(json_object_get(group, "members"));
+    strip_slashes(json_object_get(group, "rebalances"));
     view_print(args_flag(&a->args, "members") ? members : share ? &share_view : &offsets_view, group, stdout);
     if (field_at(group, "uncommitted", 0))
         view_print(&uncommitted, group, stdout);
@@ -180,6 +206,7 @@ static void print_group(struct admin *a, json_t *group)
     if (!in_full && field_number(group, "rebalances_last_hour") >= MANY_REBALANCES)
         print_causes(group, stderr);
     explain_stalls(a, json_object_get(group, "partitions"));
+    explain_abandoned(a, group);
     groups_explain_stuck(group);
 }
 
@@ -311,9 +338,9 @@ int groups_list(struct group_client *g)
         add_lag_if_quick(g, groups);
     const struct view view = {.empty = status ? NULL : "no groups",
                               .columns = {{"GROUP", "{group}"},
-                                          {"STATE", "{state}"},
-                                          {TABLE_MINOR "TYPE", "{type}"},
-                                          {TABLE_MINOR "PROTOCOL", "{protocol_type|-}"},
+                                          {TABLE_VITAL "STATE", "{state}"},
+                                          {TABLE_MINOR "PROTOCOL", "{type}"},
+                                          {TABLE_MINOR "USED BY", "{protocol_type|-}"},
                                           {TABLE_MINOR "COORDINATOR", "{coordinator}"},
                                           {TABLE_VITAL "LAG", "{lag_partial?at least :}{lag|-}"},
                                           {TABLE_VITAL "TIME LAG", "{lag_time|-}"},
@@ -323,7 +350,8 @@ int groups_list(struct group_client *g)
                                           {"WRITTEN/S", "{write_rate|-}"},
                                           {TABLE_MINOR "CATCH-UP", "{catch_up|-}"},
                                           {"REBALANCES/H", "{rebalances_last_hour|-}"},
-                                          {TABLE_VITAL "OUTLOOK", "{outlook|-}"}}};
+                                          {TABLE_VITAL "OUTLOOK", "{outlook|-}"},
+                                          {TABLE_MINOR "MEMBERS", "{member_count|-}"}}};
     (void)admin_print(a, groups, &view);
     return status ? status : lag_status;
 }

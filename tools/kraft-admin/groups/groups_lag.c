@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Computes a group's lag in records and in time, what has expired, the age of its commits and its outlook.
+#include "core/base/consumer_lag.h"
 #include "core/base/progress.h"
 #include "core/protocol/activity.h"
 #include "tools/kraft-admin/groups/groups.h"
@@ -52,23 +53,29 @@ static void set_rate(json_t *object, const char *key, int64_t per_hour)
     json_object_set_new(object, key, activity_json(progress_per_second(per_hour)));
 }
 
-static void set_outlook(json_t *group, int64_t lag, int64_t read, int64_t written)
+static void set_summary(json_t *group, const struct lag_sum *sum)
 {
-    struct outlook outlook = progress_outlook(lag, read, written);
-    int64_t ms = outlook.catch_up_ms;
-    set_rate(group, "read_rate", read);
-    set_rate(group, "write_rate", written);
-    json_object_set_new(group, "outlook", outlook.name ? json_string(outlook.name) : json_null());
+    const struct consumer_lag lag = consumer_lag_judge(sum);
+    const char *outlook = outlook_name(lag.outlook);
+    int64_t ms = lag.catch_up_ms;
+    set_lag(group, lag.lag, lag.lag_ms);
+    json_object_set_new(group, "lag_partial", json_boolean(lag.partial && lag.lag >= 0));
+    set_rate(group, "read_rate", lag.read_per_hour);
+    set_rate(group, "write_rate", lag.written_per_hour);
+    json_object_set_new(group, "outlook", outlook ? json_string(outlook) : json_null());
     json_object_set_new(group, "catch_up_ms", ms < 0 ? json_null() : json_integer(ms));
     json_object_set_new(group, "catch_up", ms < 0 ? json_null() : duration_text(ms));
 }
 
 void groups_forget_lag(json_t *group)
 {
-    set_lag(group, -1, -1);
-    json_object_set_new(group, "lag_partial", json_false());
+    set_summary(group, &(struct lag_sum){0});
     set_commits(group, -1, -1);
-    set_outlook(group, -1, -1, -1);
+}
+
+static bool is_abandoned(const json_t *row)
+{
+    return json_is_true(json_object_get(row, "abandoned"));
 }
 
 static int64_t distance(int64_t from, int64_t to)
@@ -95,13 +102,39 @@ static int64_t lag_of(const json_t *row)
     return distance(field_number(row, "committed_offset"), field_number(row, "end_offset"));
 }
 
-// The lag in time is the age of the first record that is not committed. A group has its partitions' worst.
-static void sum_lag(json_t *group, json_t *rows)
+static enum lag_position position_of(const json_t *row)
 {
-    json_t *unknown = json_pack("{s:n, s:n, s:n, s:n, s:n}", "committed_offset", "end_offset",
-                                "next_timestamp", "member_id", "host"),
+    if (is_abandoned(row))
+        return LAG_ABANDONED;
+    if (field_number(row, "lag") > 0 && field_number(row, "lag_ms") == 0 &&
+        field_number(row, "next_timestamp") < 0)
+        return LAG_AT_MARKERS;
+    if (field_number(row, "lag") >= 0)
+        return LAG_MEASURED;
+    if (field_number(row, "committed_offset") >= 0 || *field_text(row, "error"))
+        return LAG_UNANSWERED;
+    return field_number(row, "end_offset") == 0 ? LAG_UNUSED : LAG_UNCOMMITTED;
+}
+
+static struct partition_lag facts_of(const json_t *row, bool share)
+{
+    return (struct partition_lag){.topic = slice_str(field_text(row, "topic")),
+                                  .position = position_of(row),
+                                  .lag = field_number(row, "lag"),
+                                  .lag_ms = field_number(row, "lag_ms"),
+                                  .read_per_hour = field_number(row, "read_per_hour"),
+                                  .written_per_hour = field_number(row, "written_per_hour"),
+                                  .commit_age_ms = share ? 0 : field_number(row, "commit_age_ms"),
+                                  .commit_interval_ms = share ? 0 : field_number(row, "commit_interval_ms")};
+}
+
+// The lag in time is the age of the first record that is not committed.
+static void measure_rows(json_t *rows)
+{
+    json_t *unknown = json_pack("{s:n, s:n, s:n, s:n, s:n, s:b}", "committed_offset", "end_offset",
+                                "next_timestamp", "member_id", "host", "abandoned", false),
            *row;
-    int64_t now = group_wall_ms(), total = -1, worst_ms = -1;
+    int64_t now = group_wall_ms();
     for (size_t i = 0; (row = json_array_get(rows, i)); i++) {
         int64_t lag = lag_of(row), ms = lag > 0 ? distance(field_number(row, "next_timestamp"), now) : lag;
         if (json_is_false(json_object_get(row, "next_timestamp"))) { // only transaction markers are left
@@ -111,11 +144,9 @@ static void sum_lag(json_t *group, json_t *rows)
         json_object_update_missing(row, unknown);
         set_lag(row, lag, ms);
         json_object_set_new(row, "beyond_end", json_boolean(is_beyond_end(row)));
-        if (lag >= 0)
-            total = total < 0 ? lag : total + lag;
-        worst_ms = ms > worst_ms ? ms : worst_ms;
+        if (field_number(row, "commit_interval_ms") < 0)
+            json_object_set_new(row, "commit_interval_ms", json_null());
     }
-    set_lag(group, total, worst_ms);
     json_decref(unknown);
 }
 
@@ -131,7 +162,7 @@ static void sum_commits(json_t *group, json_t *rows)
         set_commits(row, age_ms, expired);
         if (age_ms >= 0 && (newest_ms < 0 || age_ms < newest_ms))
             newest_ms = age_ms;
-        if (expired >= 0)
+        if (expired >= 0 && !is_abandoned(row))
             total = total < 0 ? expired : total + expired;
     }
     set_commits(group, newest_ms, total);
@@ -197,6 +228,8 @@ static json_t *list_uncommitted(const struct group_entry *e, const json_t *exist
     const char *previous = "";
     for (size_t i = 0; !e->share && i < json_array_size(e->rows); i++) {
         const char *topic = field_text(json_array_get(e->rows, i), "topic");
+        if (is_abandoned(json_array_get(e->rows, i)))
+            continue;
         for (int64_t p = 0; strcmp(topic, previous) != 0 && group_find_row(existing, topic, p); p++)
             if (field_number(group_find_row(e->offsets, topic, p), "committed_offset") < 0)
                 json_array_append(list, group_row(missing, topic, p));
@@ -230,41 +263,51 @@ static int add_uncommitted(struct group_client *g, struct group_batch batch, con
     return status;
 }
 
-// Offsets in a topic that was deleted do not count.
-static void judge_sum(const struct group_entry *e, const json_t *existing)
+static void finish_row(json_t *row, const struct partition_lag *facts, bool share)
 {
-    bool partial = field_at(e->summary, "uncommitted", 0) != NULL;
-    const json_t *row;
-    for (size_t i = 0; (row = json_array_get(e->rows, i)); i++)
-        partial |= field_number(row, "lag") < 0 && (e->share || field_number(row, "committed_offset") >= 0) &&
-                   group_find_row(existing, field_text(row, "topic"), field_number(row, "partition"));
-    json_object_set_new(e->summary, "lag_partial",
-                        json_boolean(partial && field_number(e->summary, "lag") >= 0));
+    if (!share && consumer_lag_stands_still(facts, field_number(row, "expired")))
+        json_object_set_new(row, "stuck", json_true());
+    set_rate(row, "read_rate", facts->read_per_hour);
+    set_rate(row, "write_rate", facts->written_per_hour);
+    json_object_del(row, "read_per_hour");
+    json_object_del(row, "written_per_hour");
 }
 
-static int64_t add_rate(int64_t sum, int64_t rate)
+// The rows and "uncommitted" have their topics in the same order. A partition that is assigned and has no
+// commit is in both, and is taken from the second, which also knows whether its records are gone.
+static void judge(const struct group_entry *e, const json_t *existing)
 {
-    return sum < 0 || rate < 0 || rate > INT64_MAX - sum ? -1 : sum + rate;
-}
-
-// Like the lag, the sums cover the partitions that have a commit.
-static void sum_rates(json_t *group, json_t *rows)
-{
-    int64_t lag = field_number(group, "lag");
-    int64_t read = lag < 0 ? -1 : 0;
-    int64_t written = read;
-    json_t *row;
-    for (size_t i = 0; (row = json_array_get(rows, i)); i++) {
-        if (field_number(row, "committed_offset") >= 0) {
-            read = add_rate(read, field_number(row, "read_per_hour"));
-            written = add_rate(written, field_number(row, "written_per_hour"));
-        }
-        set_rate(row, "read_rate", field_number(row, "read_per_hour"));
-        set_rate(row, "write_rate", field_number(row, "written_per_hour"));
-        json_object_del(row, "read_per_hour");
-        json_object_del(row, "written_per_hour");
+    struct lag_sum sum = {0};
+    json_t *abandoned = json_array(), *row;
+    size_t next = 0;
+    for (size_t i = 0; (row = json_array_get(e->rows, i)); i++) {
+        const char *topic = field_text(row, "topic");
+        const struct partition_lag facts = facts_of(row, e->share);
+        bool exists = group_find_row(existing, topic, field_number(row, "partition")) != NULL;
+        if (exists && (e->share || facts.position != LAG_UNCOMMITTED))
+            consumer_lag_add(&sum, &facts);
+        for (const json_t *p;
+             (p = field_at(e->summary, "uncommitted", next)) && strcmp(field_text(p, "topic"), topic) == 0;
+             next++)
+            consumer_lag_add(&sum,
+                             &(struct partition_lag){.topic = facts.topic, .position = LAG_UNCOMMITTED});
+        if (is_abandoned(row) &&
+            (i == 0 || strcmp(field_text(json_array_get(e->rows, i - 1), "topic"), topic) != 0))
+            json_array_append_new(abandoned, json_string(topic));
+        finish_row(row, &facts, e->share);
     }
-    set_outlook(group, json_is_true(json_object_get(group, "lag_partial")) ? -1 : lag, read, written);
+    set_summary(e->summary, &sum);
+    json_object_set_new(e->summary, "abandoned_topics", abandoned);
+}
+
+// A group that is listed as empty is not looked up.
+static void count_members(const struct group_entry *e)
+{
+    if (e->described)
+        json_object_set_new(e->summary, "member_count",
+                            json_integer(field_number(e->described, "member_count")));
+    else if (strcmp(field_text(e->summary, "state"), "Empty") == 0)
+        json_object_set_new(e->summary, "member_count", json_integer(0));
 }
 
 static void date_rebalances(const json_t *group)
@@ -279,7 +322,7 @@ static void date_rebalances(const json_t *group)
 // answers.
 static int add_windows(struct group_client *g, const struct group_entry *e)
 {
-    if (e->described)
+    if (e->summary == e->described)
         return share_group_add_windows(g, e->summary, e->rows);
     if (strcmp(field_text(e->summary, "state"), "Empty") != 0)
         (void)share_group_add_windows(g, e->summary, e->rows);
@@ -309,7 +352,7 @@ static int ask_leaders(struct group_client *g, struct group_batch batch, json_t 
 
 void groups_add_lag(struct group_client *g, struct group_batch batch)
 {
-    groups_lookup_members(g, group_batch_where(g, batch, group_has_commits));
+    groups_lookup_members(g, batch);
     groups_read_offsets(g, batch, COMMITS_WITH_RATES);
     group_batch_add_rebalances(g, group_batch_where(g, batch, NULL));
     batch = group_batch_where(g, batch, NULL);
@@ -324,13 +367,13 @@ void groups_add_lag(struct group_client *g, struct group_batch batch)
     for (size_t i = 0; i < batch.count; i++) {
         struct group_entry *e = batch.at[i];
         sum_commits(e->summary, e->rows);
-        sum_lag(e->summary, e->rows);
-        judge_sum(e, existing);
+        measure_rows(e->rows);
         e->status = status == ADMIN_OK ? e->status : status;
         g->id = e->id;
         if (e->status == ADMIN_OK && e->share)
             e->status = add_windows(g, e);
-        sum_rates(e->summary, e->rows);
+        judge(e, existing);
+        count_members(e);
         date_rebalances(e->summary);
     }
 }

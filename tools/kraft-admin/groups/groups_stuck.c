@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Finds where a group stands still, and whether at a record or at an open transaction.
-#include "core/base/standstill.h"
+#include "core/base/consumer_lag.h"
 #include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/groups/txn.h"
 #include "tools/kraft-admin/topics/topics.h"
@@ -13,17 +13,24 @@ static double read_rate(const json_t *row)
     return json_is_number(rate) ? json_number_value(rate) : -1;
 }
 
-// A group keeps its offsets in the topics that its members no longer read.
-static bool stands_still(const json_t *group, const json_t *row)
+// A group keeps its offsets in the partitions that its members no longer read.
+static bool is_read(const json_t *group, const json_t *row)
 {
-    return is_standstill(field_number(row, "lag_ms"), read_rate(row), field_number(row, "expired")) &&
-           (*field_text(row, "member_id") || !field_at(group, "members", 0));
+    return *field_text(row, "member_id") || !field_at(group, "members", 0);
 }
 
+static bool stands_still(const json_t *group, const json_t *row)
+{
+    return json_is_true(json_object_get(row, "stuck")) && is_read(group, row);
+}
+
+// An old open transaction is a fact whatever the group's commit interval is, so this does not wait for that.
 static bool may_be_held(const json_t *group, const json_t *row)
 {
-    return stands_still(group, row) ||
-           (field_number(row, "committed_offset") < 0 && field_number(row, "end_offset") > 0);
+    if (field_number(row, "committed_offset") < 0)
+        return field_number(row, "end_offset") > 0;
+    return field_number(row, "lag_ms") >= STANDSTILL_MS && read_rate(row) == 0 &&
+           field_number(row, "expired") <= 0 && is_read(group, row);
 }
 
 static bool is_share(const json_t *group)

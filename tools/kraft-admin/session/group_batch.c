@@ -214,7 +214,11 @@ static void take_topic(const struct kclient_part *part, struct kclient_item *ite
         if (*detail >= COMMITS_WITH_AGES)
             json_object_set_new(row, "commit_age_ms", json_integer(age_in(&p->unknown_tags)));
         if (*detail == COMMITS_WITH_RATES)
-            json_object_set_new(row, "read_per_hour", json_integer(kp_tag_get_progress(&p->unknown_tags)));
+            json_object_update_new(
+                row, json_pack("{s:I, s:I, s:b}", "read_per_hour",
+                               (json_int_t)kp_tag_get_progress(&p->unknown_tags), "commit_interval_ms",
+                               (json_int_t)kp_tag_get_commit_interval(&p->unknown_tags), "abandoned",
+                               kp_tag_has(&t->unknown_tags, KP_TAG_ABANDONED)));
         if (item->error == KE_NONE)
             item->error = p->error_code;
     }

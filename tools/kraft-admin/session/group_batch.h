@@ -59,7 +59,7 @@ enum commit_detail {
     COMMITS_PLAIN,
     COMMITS_WITH_EPOCHS, // "committed_epoch"
     COMMITS_WITH_AGES,   // "commit_age_ms" where the coordinator tells it, and `outside_ms`
-    COMMITS_WITH_RATES,  // those, and "read_per_hour"
+    COMMITS_WITH_RATES,  // those, "read_per_hour", "commit_interval_ms" and "abandoned"
 };
 // Both set `offsets`. The first leaves refusals in `error`, and returns as kclient_ask does.
 int group_batch_try_commits(struct group_client *g, struct group_batch batch, enum commit_detail detail);

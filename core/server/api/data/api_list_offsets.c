@@ -96,8 +96,10 @@ static void answer_end(const struct list_op *op, struct partition *p, int64_t ti
 static log_offset end_if_nothing_is_left(const struct list_op *op, const struct search *s)
 {
     int64_t age_ms = -1;
-    log_offset end = replica_sample_backlog(request_broker(op->rq), s->partition, s->from, &age_ms);
-    return age_ms == 0 ? end : -1;
+    bool no_records = false;
+    log_offset end =
+        replica_sample_backlog(request_broker(op->rq), s->partition, s->from, &age_ms, &no_records);
+    return no_records ? end : -1;
 }
 
 // Leaves those in op->searches that wait for a download.

@@ -3,6 +3,7 @@ groups = [
   'backoff',
   'budget',
   'chunk',
+  'consumer_lag',
   'err',
   'hash',
   'hmap',

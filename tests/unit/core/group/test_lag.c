@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What explains a group's lag: its rebalances, its rate of reading, and the outlook.
+// What explains a group's lag: its rebalances, its rate of reading, and its commit interval.
 #include "core/group/classic.h"
 #include "core/group/offsets.h"
 #include "tests/unit/core/group/share_fixture.h"
@@ -103,17 +103,34 @@ static void a_long_pause_does_not_dilute_the_rate_after_it(void **state)
     assert_true(progress_per_hour(&p, 0) > 0);
 }
 
-static void the_outlook_compares_the_rates(void **state)
+static int64_t interval_after(struct fixture *f, int64_t gap_ms, int commits)
 {
-    const int64_t ten = 10 * PER_SECOND;
-    assert_string_equal(progress_outlook(0, -1, -1).name, "caught up");
-    assert_string_equal(progress_outlook(50, ten, ten).name, "keeping up");
-    assert_string_equal(progress_outlook(5000, ten + 1, ten).name, "not gaining");
-    assert_string_equal(progress_outlook(5000, ten, 2 * ten).name, "falling behind");
-    assert_string_equal(progress_outlook(5000, 0, 0).name, "not reading");
-    assert_int_equal(progress_outlook(5000, 2 * ten, ten).catch_up_ms, 500000);
-    assert_null(progress_outlook(5000, ten, -1).name);
-    assert_null(progress_outlook(-1, ten, ten).name);
+    for (int i = 0; i < commits; i++) {
+        advance(f, gap_ms);
+        assert_int_equal(commit(f, NULL, "t", 0, committed(f, "t", 0) + 1), KE_NONE);
+    }
+    const struct topic_offsets *t = offsets_of(group_find(f->shard, GROUP), SLICE_LIT("t"));
+    return commit_interval_ms(&offsets_find(t, 0)->interval);
+}
+
+static void the_interval_outlasts_early_commits_and_a_new_coordinator(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(interval_after(f, 0, 1), -1);
+    assert_int_equal(interval_after(f, 60000, 2), 60000);
+    assert_int_equal(interval_after(f, 100, 50), 60000);
+    advance(f, 45000);
+    assert_true(read_rate(f) > 0);
+    reload(f, false);
+    assert_int_equal(interval_after(f, 0, 0), 60000);
+    assert_int_equal(interval_after(f, 5000, 5), 5000);
+}
+
+static void a_long_gap_is_an_interval_only_if_it_repeats(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(interval_after(f, 3600000, 2), 300000);
+    assert_int_equal(interval_after(f, 3600000, 1), 3600000);
 }
 
 TEST_GROUP("lag")
@@ -125,7 +142,8 @@ TEST_GROUP("lag")
         GROUP_TEST(causes_are_bounded_and_a_flood_leaves_those_of_others),
         GROUP_TEST(the_rate_of_reading_holds_between_commits_of_any_interval),
         GROUP_TEST(a_long_pause_does_not_dilute_the_rate_after_it),
-        GROUP_TEST(the_outlook_compares_the_rates),
+        GROUP_TEST(the_interval_outlasts_early_commits_and_a_new_coordinator),
+        GROUP_TEST(a_long_gap_is_an_interval_only_if_it_repeats),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,207 @@
+// SPDX-License-Identifier: Apache-2.0
+// Judges each partition by the group's own commit interval, and the group by its worst partition.
+//
+// A group that reads every record at once and commits once a minute has up to a minute of lag. Compared with
+// a fixed time, it would look stuck for most of that minute. So a partition counts as behind only by what its
+// last commit has left, and as stalled only after several of its intervals. Between what is surely fine and
+// what is surely not, there is no outlook.
+#include "core/base/consumer_lag.h"
+
+#define HOUR_MS 3600000.0
+#define CLOSE_MS 10000      // of traffic, which a commit may leave behind
+#define INTERVALS_LATE 1.5  // until then, the next commit is on time
+#define INTERVALS_STALLED 3 // without an advance
+#define NOISE 1.05          // rates within this factor count as equal
+#define FIGURE_MAX 1e15     // clients can commit any offset
+
+static double larger(double a, double b)
+{
+    return a > b ? a : b;
+}
+
+static double smaller(double a, double b)
+{
+    return a < b ? a : b;
+}
+
+// For how long the first unread record has waited. Producers choose the timestamps, so a record that has just
+// come can look old; and after a burst, the rate of writing overstates the wait too. Both err upwards, so the
+// smaller counts. A time lag of 0 is that of a timestamp in the future, and says nothing.
+static double wait_of(const struct partition_lag *p)
+{
+    if (p->written_per_hour <= 0)
+        return p->lag_ms > 0 ? (double)p->lag_ms : -1;
+    double by_rate = (double)p->lag * HOUR_MS / (double)p->written_per_hour;
+    return p->lag_ms > 0 ? smaller(by_rate, (double)p->lag_ms) : by_rate;
+}
+
+// Many clients commit only after they have read something. With one record a day, such a group seems to
+// commit daily, and could hang for days unnoticed. So a long interval is shortened by the time after the last
+// commit in which there was nothing to read.
+static double interval_of(const struct partition_lag *p, double wait_ms)
+{
+    if (p->commit_interval_ms < 0)
+        return LONG_COMMIT_INTERVAL_MS;
+    double interval = (double)p->commit_interval_ms;
+    double quiet_ms = larger((double)p->commit_age_ms - wait_ms, 0);
+    return larger(interval - quiet_ms, smaller(interval, LONG_COMMIT_INTERVAL_MS));
+}
+
+static double patience_of(double interval_ms)
+{
+    return larger(STANDSTILL_MS, INTERVALS_STALLED * interval_ms);
+}
+
+// A rate of 0 has one of two reasons: the commits repeat an offset, or they have stopped. In the second case,
+// the group may have been working off old records until its last commit.
+static bool is_stalled(const struct partition_lag *p, double wait_ms, double interval_ms)
+{
+    double age_ms = (double)p->commit_age_ms;
+    bool still_commits = age_ms <= larger(STANDSTILL_MS, INTERVALS_LATE * interval_ms);
+    return p->read_per_hour == 0 &&
+           (still_commits ? wait_ms : smaller(wait_ms, age_ms)) >= patience_of(interval_ms);
+}
+
+// Whether the last commit has left little: little traffic, and little work at the group's own rate.
+static bool is_close(const struct partition_lag *p, double wait_ms, double left_ms)
+{
+    if (left_ms <= 0 || p->read_per_hour == 0)
+        return left_ms <= CLOSE_MS;
+    double left = (double)p->lag * left_ms / wait_ms;
+    return larger(left_ms, left * HOUR_MS / (double)p->read_per_hour) <= CLOSE_MS;
+}
+
+static enum lag_pace pace_of(const struct partition_lag *p)
+{
+    if (p->lag == 0 || p->position == LAG_AT_MARKERS)
+        return PACE_DONE;
+    double wait_ms = wait_of(p);
+    if (wait_ms < 0 || p->read_per_hour < 0)
+        return PACE_UNCLEAR;
+    double interval_ms = interval_of(p, wait_ms);
+    double left_ms = wait_ms - larger((double)p->commit_age_ms, 0); // by the last commit
+    double due_ms = p->commit_interval_ms < 0 ? 0 : INTERVALS_LATE * interval_ms;
+    if (is_close(p, wait_ms, left_ms) && wait_ms <= due_ms + CLOSE_MS)
+        return PACE_CURRENT;
+    if (is_stalled(p, wait_ms, interval_ms))
+        return PACE_STALLED;
+    return p->read_per_hour > 0 && left_ms > larger(STANDSTILL_MS, interval_ms) ? PACE_BEHIND : PACE_UNCLEAR;
+}
+
+bool consumer_lag_stands_still(const struct partition_lag *p, int64_t expired)
+{
+    double wait_ms = (double)p->lag_ms;
+    return p->position == LAG_MEASURED && expired <= 0 && is_stalled(p, wait_ms, interval_of(p, wait_ms));
+}
+
+// Unknown if either is.
+static int64_t add_figure(int64_t a, int64_t b)
+{
+    if (a < 0 || b < 0)
+        return -1;
+    return a > INT64_MAX - b ? INT64_MAX : a + b;
+}
+
+static void add_to_part(struct lag_part *part, const struct partition_lag *p)
+{
+    part->partitions++;
+    part->lag = add_figure(part->lag, p->lag);
+    part->read_per_hour = add_figure(part->read_per_hour, p->read_per_hour);
+    part->written_per_hour = add_figure(part->written_per_hour, p->written_per_hour);
+}
+
+static void add_measured(struct lag_sum *sum, const struct partition_lag *p)
+{
+    enum lag_pace pace = pace_of(p);
+    add_to_part(&sum->measured, p);
+    if (pace >= PACE_UNCLEAR)
+        add_to_part(&sum->lagging, p);
+    sum->worst = pace > sum->worst ? pace : sum->worst;
+    sum->timed += p->lag_ms >= 0;
+    sum->lag_ms = p->lag_ms > sum->lag_ms ? p->lag_ms : sum->lag_ms;
+}
+
+// Stream processors are assigned their changelog topics and never commit there. So a partition without a
+// commit is missing from the sum only if the group commits elsewhere in its topic.
+void consumer_lag_add(struct lag_sum *sum, const struct partition_lag *p)
+{
+    if (!slice_equal(sum->topic.name, p->topic)) {
+        sum->topic.name = p->topic;
+        sum->topic.committed = sum->topic.uncommitted = 0;
+    }
+    switch (p->position) {
+    case LAG_MEASURED:
+    case LAG_AT_MARKERS:
+        sum->topic.committed++;
+        add_measured(sum, p);
+        break;
+    case LAG_UNANSWERED:
+        sum->topic.committed++;
+        sum->unanswered++;
+        break;
+    case LAG_UNCOMMITTED:
+        sum->topic.uncommitted++;
+        sum->uncommitted++;
+        break;
+    case LAG_ABANDONED:
+        sum->abandoned++;
+        break;
+    case LAG_UNUSED:
+        break;
+    }
+    sum->has_gaps |= sum->topic.committed > 0 && sum->topic.uncommitted > 0;
+}
+
+// Only the partitions that lag are compared, so that busy ones which keep up do not drown them.
+static enum outlook outlook_of(const struct lag_sum *sum)
+{
+    double read = (double)sum->lagging.read_per_hour;
+    double written = (double)sum->lagging.written_per_hour;
+    if (sum->measured.partitions == 0 || sum->unanswered > 0)
+        return OUTLOOK_UNKNOWN;
+    if (sum->worst <= PACE_CURRENT)
+        return sum->worst == PACE_DONE ? OUTLOOK_CAUGHT_UP : OUTLOOK_KEEPING_UP;
+    if (sum->worst == PACE_STALLED && sum->measured.read_per_hour == 0)
+        return OUTLOOK_NOT_READING;
+    if (read < 0 || written < 0)
+        return OUTLOOK_UNKNOWN;
+    if (read > written * NOISE)
+        return OUTLOOK_CATCHING_UP;
+    if (sum->worst == PACE_UNCLEAR)
+        return OUTLOOK_UNKNOWN;
+    return written > read * NOISE ? OUTLOOK_FALLING_BEHIND : OUTLOOK_NOT_GAINING;
+}
+
+static int64_t catch_up_ms(const struct lag_sum *sum, enum outlook outlook)
+{
+    if (outlook != OUTLOOK_CATCHING_UP)
+        return outlook == OUTLOOK_CAUGHT_UP || outlook == OUTLOOK_KEEPING_UP ? 0 : -1;
+    double gain = (double)(sum->lagging.read_per_hour - sum->lagging.written_per_hour);
+    return (int64_t)smaller((double)sum->lagging.lag * HOUR_MS / gain + 0.5, FIGURE_MAX);
+}
+
+struct consumer_lag consumer_lag_judge(const struct lag_sum *sum)
+{
+    bool is_measured = sum->measured.partitions > 0;
+    bool has_rates = is_measured && sum->unanswered == 0;
+    enum outlook outlook = outlook_of(sum);
+    return (struct consumer_lag){.lag = is_measured ? sum->measured.lag : -1,
+                                 .lag_ms = sum->timed > 0 ? sum->lag_ms : -1,
+                                 .partial = sum->unanswered > 0 || sum->has_gaps,
+                                 .unanswered = sum->unanswered,
+                                 .uncommitted = sum->uncommitted,
+                                 .abandoned = sum->abandoned,
+                                 .read_per_hour = has_rates ? sum->measured.read_per_hour : -1,
+                                 .written_per_hour = has_rates ? sum->measured.written_per_hour : -1,
+                                 .outlook = outlook,
+                                 .catch_up_ms = catch_up_ms(sum, outlook)};
+}
+
+const char *outlook_name(enum outlook outlook)
+{
+    static const char *const names[] = {
+        [OUTLOOK_CAUGHT_UP] = "caught up",           [OUTLOOK_KEEPING_UP] = "keeping up",
+        [OUTLOOK_CATCHING_UP] = "catching up",       [OUTLOOK_NOT_GAINING] = "not gaining",
+        [OUTLOOK_FALLING_BEHIND] = "falling behind", [OUTLOOK_NOT_READING] = "not reading"};
+    return names[outlook];
+}
