@@ -6,7 +6,9 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "core/metadata/replay.h"
 #include "core/monitor/survey.h"
+#include "core/protocol/metadata_record.h"
 #include "tests/unit/test_group.h"
 
 #define ROUND_US 5000000
@@ -48,13 +50,25 @@ static void any_words_can_be_unpacked(void **state)
 struct recorder {
     struct history history;
     struct day day;
+    struct image *image; // has the topic "t"
     mono_us now;
 };
+
+static struct image *image_with_topic(void)
+{
+    struct metadata_record record = {.type = METADATA_TOPIC, .body.topic = {.name = SLICE_LIT("t")}};
+    memset(&record.body.topic.topic_id, 7, sizeof(struct uuid));
+    struct image *empty = image_empty();
+    struct image_builder *b = image_builder_create(empty);
+    image_unref(empty);
+    assert_int_equal(image_replay(b, &record, 0, 1, NULL), 0);
+    return image_builder_finish(b);
+}
 
 static void lag_for(struct recorder *r, int minutes, int64_t lag)
 {
     const group_stats stats = {.name = SLICE_LIT("g")};
-    struct offset_lag offset = {.lag = lag};
+    struct offset_lag offset = {.topic = image_topic_named(r->image, SLICE_LIT("t")), .lag = lag};
     struct group_lag group = {.stats = &stats, .coordinator = 1, .offsets = &offset, .offsets_count = 1};
     struct report none;
     const struct round round = {.time = 1, .reports = &none, .groups = &group, .groups_count = 1};
@@ -83,6 +97,7 @@ static int32_t export_lag(const struct recorder *r)
 static void a_lag_stays_for_a_day_and_a_steady_one_takes_no_room(void **state)
 {
     static struct recorder r;
+    r.image = image_with_topic();
     history_init(&r.history, 1);
     day_init(&r.day);
     lag_for(&r, 2 * DAY_MINUTES, 40);
@@ -98,6 +113,7 @@ static void a_lag_stays_for_a_day_and_a_steady_one_takes_no_room(void **state)
     assert_int_equal(export_lag(&r), 0);
     day_fini(&r.day);
     history_fini(&r.history);
+    image_unref(r.image);
 }
 
 TEST_GROUP("day")
