@@ -70,7 +70,7 @@ int live_topic_configs(struct admin *a, const struct live_topic *t, json_t *own,
 bool live_topic_has_policy(const json_t *configs, const char *policy);
 int64_t live_topic_limit(const json_t *configs, const char *key); // -1 if it is missing
 
-// ---- positions.c: the committed offsets of groups
+// ---- positions.c: the positions of groups
 
 // What the brokers have answered, in the command's arena.
 struct position_answers {

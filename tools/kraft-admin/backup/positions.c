@@ -1,18 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads the committed offsets of all groups for a backup, and commits them for a restore.
+// Reads the positions of all groups for a backup, and sets them for a restore.
+//
+// A position is the start offset of a share group, and the committed offset of any other. Only the requests
+// differ. In a series, each row of a share group has "share": true.
 #include <fnmatch.h>
 
 #include "core/base/strbuf.h"
 #include "core/config/check.h"
+#include "core/protocol/gen/describe_share_group_offsets_request.h"
+#include "core/protocol/gen/describe_share_group_offsets_response.h"
 #include "core/protocol/gen/list_groups_request.h"
 #include "core/protocol/gen/list_groups_response.h"
 #include "core/protocol/gen/offset_fetch_request.h"
 #include "core/protocol/gen/offset_fetch_response.h"
 #include "tools/kraft-admin/backup/backup.h"
+#include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/session/group_batch.h"
 
 #define OFFSET_FETCH_VERSION 8  // several groups, topics by name
-#define OFFSET_COMMIT_VERSION 8 // topics by name
+#define COMMIT_VERSION 8        // of OffsetCommit: topics by name
+#define SHARE_OFFSETS_VERSION 0 // without the lag, which needs the leaders
 #define WAVE_GROUPS 200         // in one request, so that its response fits into a broker's memory
 
 // *out has a row with "type" and "state" for each name, and is the caller's.
@@ -29,16 +36,19 @@ static int list_groups(struct group_client *g, json_t **out)
 
 typedef struct kp_list_groups_response_listed_group listed_group;
 typedef struct kp_offset_fetch_response_offset_fetch_response_group fetched_group;
+typedef struct kp_describe_share_group_offsets_response_describe_share_group_offsets_response_group
+    fetched_share_group;
 
-// One OffsetFetch to each broker that has groups left.
+// One request of each API to each broker that has such groups left.
 struct position_wave {
     struct position_wave *next;
-    void **responses;
+    void **commits; // of OffsetFetch
+    void **starts;  // of DescribeShareGroupOffsets
 };
 
-static bool has_offsets(const listed_group *g)
+static bool is_share_group(const listed_group *g)
 {
-    return !text_equal_fold(g->group_type, "share");
+    return text_equal_fold(g->group_type, "share");
 }
 
 // JSON has no place for any other name.
@@ -47,26 +57,74 @@ static bool is_text(struct slice id)
     return id.len == 0 || (slice_is_utf8(id) && !memchr(id.data, 0, id.len));
 }
 
-static void *ask_for_groups(struct arena *arena, const struct kp_list_groups_response *listing, int32_t first)
+// Each request is NULL if it would name no group.
+static void ask_for_groups(struct arena *arena, const struct kp_list_groups_response *listing, int32_t first,
+                           void **for_commits, void **for_starts)
 {
-    struct kp_offset_fetch_request *q = arena_zalloc(arena, sizeof *q);
-    q->groups = arena_zalloc(arena, WAVE_GROUPS * sizeof *q->groups);
-    for (int32_t i = first; i < listing->groups_count && i < first + WAVE_GROUPS; i++)
-        if (has_offsets(&listing->groups[i]) && is_text(listing->groups[i].group_id))
-            q->groups[q->groups_count++] = (struct kp_offset_fetch_request_offset_fetch_request_group){
-                .group_id = listing->groups[i].group_id, .member_epoch = -1, .topics_count = -1};
-    return q->groups_count > 0 ? q : NULL;
+    struct kp_offset_fetch_request *commits = arena_zalloc(arena, sizeof *commits);
+    struct kp_describe_share_group_offsets_request *starts = arena_zalloc(arena, sizeof *starts);
+    commits->groups = arena_zalloc(arena, WAVE_GROUPS * sizeof *commits->groups);
+    starts->groups = arena_zalloc(arena, WAVE_GROUPS * sizeof *starts->groups);
+    for (int32_t i = first; i < listing->groups_count && i < first + WAVE_GROUPS; i++) {
+        const listed_group *g = &listing->groups[i];
+        if (!is_text(g->group_id))
+            continue;
+        if (is_share_group(g)) {
+            starts->groups[starts->groups_count].group_id = g->group_id;
+            starts->groups[starts->groups_count++].topics_count = -1;
+        } else {
+            commits->groups[commits->groups_count++] =
+                (struct kp_offset_fetch_request_offset_fetch_request_group){
+                    .group_id = g->group_id, .member_epoch = -1, .topics_count = -1};
+        }
+    }
+    *for_commits = commits->groups_count > 0 ? commits : NULL;
+    *for_starts = starts->groups_count > 0 ? starts : NULL;
 }
 
-static int check_groups(const struct kp_offset_fetch_response *r, struct errmsg *why)
+static int check_group(struct slice id, int error, struct errmsg *why)
 {
-    for (int32_t i = 0; r && i < r->groups_count; i++) {
-        int error = r->groups[i].error_code;
-        if (error != KE_NONE && error != KE_GROUP_ID_NOT_FOUND && error != KE_GROUP_AUTHORIZATION_FAILED)
-            return err_set(why, ERR_AGAIN, "group " SLICE_FMT ": %s", SLICE_ARG(r->groups[i].group_id),
-                           kafka_error_name(error));
-    }
-    return 0;
+    if (error == KE_NONE || error == KE_GROUP_ID_NOT_FOUND || error == KE_GROUP_AUTHORIZATION_FAILED)
+        return 0;
+    return err_set(why, ERR_AGAIN, "group " SLICE_FMT ": %s", SLICE_ARG(id), kafka_error_name(error));
+}
+
+// Each of its partitions has a share coordinator of its own.
+static int error_of_share_group(const fetched_share_group *g)
+{
+    for (int32_t i = 0; i < g->topics_count; i++)
+        for (int32_t k = 0; k < g->topics[i].partitions_count; k++)
+            if (g->topics[i].partitions[k].error_code != KE_NONE)
+                return g->topics[i].partitions[k].error_code;
+    return g->error_code;
+}
+
+static int check_groups(const struct kp_offset_fetch_response *commits,
+                        const struct kp_describe_share_group_offsets_response *starts, struct errmsg *why)
+{
+    int err = 0;
+    for (int32_t i = 0; commits && err == 0 && i < commits->groups_count; i++)
+        err = check_group(commits->groups[i].group_id, commits->groups[i].error_code, why);
+    for (int32_t i = 0; starts && err == 0 && i < starts->groups_count; i++)
+        err = check_group(starts->groups[i].group_id, error_of_share_group(&starts->groups[i]), why);
+    return err;
+}
+
+static int fetch_wave(const struct fan_out *f, int32_t first, struct position_answers *out)
+{
+    struct admin *a = f->a;
+    struct position_wave wave = {.next = out->waves};
+    void **for_commits = fan_out_repeat(f, NULL), **for_starts = fan_out_repeat(f, NULL);
+    for (size_t i = 0; i < f->count; i++)
+        ask_for_groups(&a->arena, out->listings[i], first, &for_commits[i], &for_starts[i]);
+    int err = fan_out_call(f, KP_API_OFFSET_FETCH, OFFSET_FETCH_VERSION, for_commits, &wave.commits);
+    if (err == 0)
+        err = fan_out_call(f, KP_API_DESCRIBE_SHARE_GROUP_OFFSETS, SHARE_OFFSETS_VERSION, for_starts,
+                           &wave.starts);
+    for (size_t i = 0; err == 0 && i < f->count; i++)
+        err = check_groups(wave.commits[i], wave.starts[i], &a->err);
+    out->waves = arena_dup(&a->arena, &wave, sizeof wave);
+    return err;
 }
 
 int positions_fetch(const struct fan_out *f, struct position_answers *out)
@@ -82,40 +140,60 @@ int positions_fetch(const struct fan_out *f, struct position_answers *out)
             err = err_set(&a->err, ERR_AGAIN, "the groups of broker %d: %s", a->client->brokers[i].id,
                           kafka_error_name(r->error_code));
     }
-    for (int32_t first = 0; err == 0 && first < most; first += WAVE_GROUPS) {
-        struct position_wave wave = {.next = out->waves};
-        void **requests = fan_out_repeat(f, NULL);
-        for (size_t i = 0; i < f->count; i++)
-            requests[i] = ask_for_groups(&a->arena, out->listings[i], first);
-        err = fan_out_call(f, KP_API_OFFSET_FETCH, OFFSET_FETCH_VERSION, requests, &wave.responses);
-        for (size_t i = 0; err == 0 && i < f->count; i++)
-            err = check_groups(wave.responses[i], &a->err);
-        out->waves = arena_dup(&a->arena, &wave, sizeof wave);
-    }
+    for (int32_t first = 0; err == 0 && first < most; first += WAVE_GROUPS)
+        err = fetch_wave(f, first, out);
     return err;
 }
 
-static void take_group(struct arena *arena, const fetched_group *g, json_t *by_topic, json_t *left_out)
+// The arguments of positions_take, for one group.
+struct taking {
+    struct arena *arena;
+    json_t *by_topic, *left_out;
+    const char *group;
+};
+
+static void begin_group(struct taking *t, struct slice id, int error)
 {
-    const char *name = arena_printf(arena, SLICE_FMT, SLICE_ARG(g->group_id));
-    if (g->error_code == KE_GROUP_AUTHORIZATION_FAILED)
-        backup_note(left_out, "group %s is left out, since this user may not describe it", name);
+    t->group = arena_printf(t->arena, SLICE_FMT, SLICE_ARG(id));
+    if (error == KE_GROUP_AUTHORIZATION_FAILED)
+        backup_note(t->left_out, "group %s is left out, since this user may not describe it", t->group);
+}
+
+// Takes over `more`, the further keys of the row. A negative offset is no position.
+static void take_position(const struct taking *t, struct slice topic, partition_id index, log_offset offset,
+                          json_t *more)
+{
+    json_t *groups = json_object_getn(t->by_topic, topic.len > 0 ? (const char *)topic.data : "", topic.len);
+    if (groups && offset >= 0) {
+        json_t *row = json_pack("{s:i, s:I}", "partition", index, "offset", (json_int_t)offset);
+        json_object_update(row, more);
+        if (!json_object_get(groups, t->group))
+            json_object_set_new(groups, t->group, json_array());
+        json_array_append_new(json_object_get(groups, t->group), row);
+    }
+    json_decref(more);
+}
+
+static void take_commits(struct taking *t, const fetched_group *g)
+{
+    begin_group(t, g->group_id, g->error_code);
     for (int32_t i = 0; i < g->topics_count; i++) {
-        json_t *groups =
-                   json_object_get(by_topic, arena_printf(arena, SLICE_FMT, SLICE_ARG(g->topics[i].name))),
-               *rows = json_array();
-        for (int32_t k = 0; groups && k < g->topics[i].partitions_count; k++) {
+        for (int32_t k = 0; k < g->topics[i].partitions_count; k++) {
             const struct kp_offset_fetch_response_offset_fetch_response_partitions *p =
                 &g->topics[i].partitions[k];
-            if (p->committed_offset >= 0)
-                json_array_append_new(rows, json_pack("{s:i, s:I, s:o}", "partition", p->partition_index,
-                                                      "offset", (json_int_t)p->committed_offset, "metadata",
-                                                      admin_text(p->metadata)));
+            take_position(t, g->topics[i].name, p->partition_index, p->committed_offset,
+                          json_pack("{s:o}", "metadata", admin_text(p->metadata)));
         }
-        if (json_array_size(rows) > 0)
-            json_object_set(groups, name, rows);
-        json_decref(rows);
     }
+}
+
+static void take_starts(struct taking *t, const fetched_share_group *g)
+{
+    begin_group(t, g->group_id, g->error_code);
+    for (int32_t i = 0; i < g->topics_count; i++)
+        for (int32_t k = 0; k < g->topics[i].partitions_count; k++)
+            take_position(t, g->topics[i].topic_name, g->topics[i].partitions[k].partition_index,
+                          g->topics[i].partitions[k].start_offset, json_pack("{s:b}", "share", true));
 }
 
 static void note_odd_name(struct slice id, json_t *failed)
@@ -133,15 +211,19 @@ static void note_odd_name(struct slice id, json_t *failed)
 void positions_take(const struct fan_out *f, const struct position_answers *in, json_t *by_topic,
                     json_t *left_out, json_t *failed)
 {
+    struct taking t = {.arena = &f->a->arena, .by_topic = by_topic, .left_out = left_out};
     for (size_t i = 0; i < f->count; i++) {
         const struct kp_list_groups_response *listing = in->listings[i];
         for (int32_t k = 0; k < listing->groups_count; k++)
-            if (has_offsets(&listing->groups[k]) && !is_text(listing->groups[k].group_id))
+            if (!is_text(listing->groups[k].group_id))
                 note_odd_name(listing->groups[k].group_id, failed);
         for (const struct position_wave *wave = in->waves; wave; wave = wave->next) {
-            const struct kp_offset_fetch_response *r = wave->responses[i];
-            for (int32_t k = 0; r && k < r->groups_count; k++)
-                take_group(&f->a->arena, &r->groups[k], by_topic, left_out);
+            const struct kp_offset_fetch_response *commits = wave->commits[i];
+            const struct kp_describe_share_group_offsets_response *starts = wave->starts[i];
+            for (int32_t k = 0; commits && k < commits->groups_count; k++)
+                take_commits(&t, &commits->groups[k]);
+            for (int32_t k = 0; starts && k < starts->groups_count; k++)
+                take_starts(&t, &starts->groups[k]);
         }
     }
 }
@@ -181,6 +263,28 @@ static int refuse_members(struct admin *a, const struct series *s, const char *g
         s->topic, group);
 }
 
+static bool is_of_share_group(const json_t *rows)
+{
+    return json_is_true(json_object_get(json_array_get(rows, 0), "share"));
+}
+
+// `listed` is the row of the cluster's group of that name.
+static int check_namesake(struct admin *a, const struct series *s, const char *group, const json_t *listed)
+{
+    const char *state = field_text(listed, "state");
+    bool is_share = text_equal_fold(slice_str(field_text(listed, "type")), "share");
+    if (!*state || strcmp(state, "Dead") == 0)
+        return ADMIN_OK;
+    if (is_share != is_of_share_group(json_object_get(s->groups, group)))
+        return admin_refused(
+            a,
+            "%s: group %s is a share group in %s, but not in %s. Delete it from the cluster, or "
+            "leave it out with --skip-group",
+            s->topic, group, is_share ? "the cluster" : "the backup",
+            is_share ? "the backup" : "the cluster");
+    return strcmp(state, "Empty") == 0 ? ADMIN_OK : refuse_members(a, s, group);
+}
+
 int positions_check(struct admin *a, const struct series *s)
 {
     struct group_client g;
@@ -189,10 +293,9 @@ int positions_check(struct admin *a, const struct series *s)
     if (status == ADMIN_OK && json_object_size(s->groups) > 0)
         status = list_groups(&g, &groups);
     for (void *it = json_object_iter(s->groups); it; it = json_object_iter_next(s->groups, it)) {
-        const char *name = json_object_iter_key(it),
-                   *state = field_text(json_object_get(groups, name), "state");
-        if (*state && strcmp(state, "Empty") != 0 && strcmp(state, "Dead") != 0 && !is_skipped(a, name))
-            status = refuse_members(a, s, name);
+        const char *name = json_object_iter_key(it);
+        if (!is_skipped(a, name) && check_namesake(a, s, name, json_object_get(groups, name)) != ADMIN_OK)
+            status = ADMIN_REFUSED;
     }
     json_decref(groups);
     group_close(&g);
@@ -212,35 +315,71 @@ static json_t *commit_request(const char *group, const char *topic, const json_t
                      partitions);
 }
 
-static bool lacks_topic(const struct group_entry *e)
+static json_t *start_request(const char *group, const char *topic, const json_t *rows)
 {
-    return e->error == KE_UNKNOWN_TOPIC_OR_PARTITION;
+    json_t *partitions = json_array(), *row;
+    for (size_t i = 0; (row = json_array_get(rows, i)); i++)
+        json_array_append_new(partitions,
+                              json_pack("{s:I, s:I}", "partitionIndex", field_number(row, "partition"),
+                                        "startOffset", field_number(row, "offset")));
+    return json_pack("{s:s, s:[{s:s, s:o}]}", "groupId", group, "topics", "topicName", topic, "partitions",
+                     partitions);
 }
 
-static int commit_groups(struct group_client *g, const struct series *s, const char *topic,
-                         struct group_batch batch)
+static void read_commits(struct group_client *g, struct group_batch batch)
+{
+    (void)group_batch_try_commits(g, batch, COMMITS_PLAIN);
+    for (size_t i = 0; i < batch.count; i++)
+        if (batch.at[i]->error == KE_GROUP_ID_NOT_FOUND)
+            batch.at[i]->error = KE_NONE;
+    group_batch_check(g, batch);
+}
+
+// How the positions of a kind of group are set and read.
+struct position_api {
+    bool is_for_share_groups;
+    int key, version;
+    json_t *(*request)(const char *group, const char *topic, const json_t *rows);
+    void (*read_offsets)(struct group_client *g, struct group_batch batch);
+};
+
+static const struct position_api apis[] = {
+    {false, KP_API_OFFSET_COMMIT, COMMIT_VERSION, commit_request, read_commits},
+    {true, KP_API_ALTER_SHARE_GROUP_OFFSETS, 0, start_request, share_groups_read_offsets},
+};
+#define APIS_END (apis + sizeof apis / sizeof *apis)
+
+// A coordinator may not know the topic yet, and a share coordinator may be starting or have old state.
+static bool may_pass(const struct group_entry *e)
+{
+    return e->error == KE_UNKNOWN_TOPIC_OR_PARTITION || e->error == KE_COORDINATOR_NOT_AVAILABLE ||
+           e->error == KE_FENCED_STATE_EPOCH;
+}
+
+static int commit_groups(struct group_client *g, const struct position_api *api, const struct series *s,
+                         const char *topic, struct group_batch batch)
 {
     struct group_exchange *each = arena_alloc(&g->a->arena, (batch.count + 1) * sizeof *each);
     struct group_batch left = batch;
     int64_t since_ms = 0;
-    do { // a coordinator may not know the topic yet
+    do {
         for (size_t i = 0; i < left.count; i++) {
             const char *id = left.at[i]->id;
-            each[i] = (struct group_exchange){
-                id, left.at[i]->coordinator, commit_request(id, topic, json_object_get(s->groups, id)), NULL};
+            each[i] = (struct group_exchange){id, left.at[i]->coordinator,
+                                              api->request(id, topic, json_object_get(s->groups, id)), NULL};
         }
-        int status = group_call_each(g, KP_API_OFFSET_COMMIT, OFFSET_COMMIT_VERSION, each, left.count);
+        int status = group_call_each(g, api->key, api->version, each, left.count);
         if (status != ADMIN_OK)
             return status;
         for (size_t i = 0; i < left.count; i++) {
             left.at[i]->error = group_error(each[i].response);
             json_object_clear(each[i].response); // the retries must not add up
         }
-        left = group_batch_where(g, left, lacks_topic);
+        left = group_batch_where(g, left, may_pass);
     } while (left.count > 0 && group_retry(g, &since_ms));
     for (size_t i = 0; i < batch.count; i++) {
         struct group_entry *e = batch.at[i];
-        if (e->error == KE_UNKNOWN_MEMBER_ID)
+        if (e->error == KE_UNKNOWN_MEMBER_ID || e->error == KE_NON_EMPTY_GROUP)
             e->status = refuse_members(g->a, s, e->id);
         else if (e->error != KE_NONE)
             return backup_refusal(g->a, arena_printf(&g->a->arena, "group %s", e->id), e->error, SLICE_NULL);
@@ -248,11 +387,12 @@ static int commit_groups(struct group_client *g, const struct series *s, const c
     return group_batch_status(batch, ADMIN_OK);
 }
 
-static json_t *chosen_groups(const struct admin *a, const struct series *s)
+static json_t *chosen_groups(const struct admin *a, const struct position_api *api, const struct series *s)
 {
     json_t *names = json_array();
     for (void *it = json_object_iter(s->groups); it; it = json_object_iter_next(s->groups, it))
-        if (!is_skipped(a, json_object_iter_key(it)))
+        if (is_of_share_group(json_object_iter_value(it)) == api->is_for_share_groups &&
+            !is_skipped(a, json_object_iter_key(it)))
             json_array_append_new(names, json_string(json_object_iter_key(it)));
     return names;
 }
@@ -260,23 +400,22 @@ static json_t *chosen_groups(const struct admin *a, const struct series *s)
 int positions_commit(struct admin *a, const struct series *s, const char *topic)
 {
     struct group_client g;
-    json_t *names = chosen_groups(a, s);
     int status = group_open(&g, a);
-    for (size_t next = 0; status == ADMIN_OK && next < json_array_size(names); group_release(&g))
-        status = commit_groups(&g, s, topic, group_batch_next(&g, names, &next));
-    json_decref(names);
+    for (const struct position_api *api = apis; api < APIS_END; api++) {
+        json_t *names = chosen_groups(a, api, s);
+        for (size_t next = 0; status == ADMIN_OK && next < json_array_size(names); group_release(&g))
+            status = commit_groups(&g, api, s, topic, group_batch_next(&g, names, &next));
+        json_decref(names);
+    }
     group_close(&g);
     return status;
 }
 
 // Keeps the groups that have no offsets in the topic.
-static int keep_unrestored(struct group_client *g, const char *topic, struct group_batch *batch)
+static int keep_unrestored(struct group_client *g, const struct position_api *api, const char *topic,
+                           struct group_batch *batch)
 {
-    (void)group_batch_try_commits(g, *batch, COMMITS_PLAIN);
-    for (size_t i = 0; i < batch->count; i++)
-        if (batch->at[i]->error == KE_GROUP_ID_NOT_FOUND)
-            batch->at[i]->error = KE_NONE;
-    group_batch_check(g, *batch);
+    api->read_offsets(g, *batch);
     int status = group_batch_status(*batch, ADMIN_OK);
     size_t kept = 0;
     for (size_t i = 0; i < batch->count; i++) {
@@ -291,26 +430,34 @@ static int keep_unrestored(struct group_client *g, const char *topic, struct gro
     return status;
 }
 
+static void name_unrestored(struct admin *a, const char *topic, struct group_batch batch, bool commits)
+{
+    for (size_t i = 0; i < batch.count; i++) {
+        if (commits)
+            (void)admin_refused(a, "note: %s was restored before, and group %s has its offsets now", topic,
+                                batch.at[i]->id);
+        else
+            (void)admin_refused(a, "warning: %s was restored before, but group %s has no offsets in it",
+                                topic, batch.at[i]->id);
+    }
+}
+
 int positions_catch_up(struct admin *a, const struct series *s, const char *topic, bool commits)
 {
     struct group_client g;
-    json_t *names = chosen_groups(a, s);
     int status = group_open(&g, a);
-    for (size_t next = 0; status == ADMIN_OK && next < json_array_size(names); group_release(&g)) {
-        struct group_batch batch = group_batch_next(&g, names, &next);
-        status = keep_unrestored(&g, topic, &batch);
-        if (status == ADMIN_OK && commits)
-            status = commit_groups(&g, s, topic, batch);
-        for (size_t i = 0; status == ADMIN_OK && i < batch.count; i++) {
-            if (commits)
-                (void)admin_refused(a, "note: %s was restored before, and group %s has its offsets now",
-                                    topic, batch.at[i]->id);
-            else
-                (void)admin_refused(a, "warning: %s was restored before, but group %s has no offsets in it",
-                                    topic, batch.at[i]->id);
+    for (const struct position_api *api = apis; api < APIS_END; api++) {
+        json_t *names = chosen_groups(a, api, s);
+        for (size_t next = 0; status == ADMIN_OK && next < json_array_size(names); group_release(&g)) {
+            struct group_batch batch = group_batch_next(&g, names, &next);
+            status = keep_unrestored(&g, api, topic, &batch);
+            if (status == ADMIN_OK && commits)
+                status = commit_groups(&g, api, s, topic, batch);
+            if (status == ADMIN_OK)
+                name_unrestored(a, topic, batch, commits);
         }
+        json_decref(names);
     }
-    json_decref(names);
     group_close(&g);
     return status;
 }

@@ -51,7 +51,7 @@ struct series {
     int16_t replication_factor;
     json_t *configs;  // those that are set on the topic
     json_t *defaults; // the others that applied; NULL in a manifest of 0.5.0
-    json_t *groups;   // for each name an array of {partition, offset, metadata}
+    json_t *groups;   // for each name an array of {partition, offset, metadata or share}
     struct series_partition *partitions;
     int32_t partitions_count;
 };
