@@ -53,6 +53,7 @@ group_sources = files(
   'undo/former_offsets.c',
   'undo/history_report.c',
   'undo/offset_history.c',
+  'undo/share_positions.c',
   'undo/topic_positions.c',
 )
 group_deps = [shard_dep, share_dep, controller_dep, config_dep, metadata_dep, security_dep, pcre2_dep]

@@ -77,6 +77,7 @@ enum capability {
     CAPABILITY_LINKED_REBUILDS, // rebuilds keep epochs; keepers tell expiry and worth; stock nodes lack it
     CAPABILITY_STORED_DEFAULTS, // a broker tells and obeys the defaults of topics; stock nodes lack it too
     CAPABILITY_TIMELINE,        // an active controller records what changes; stock nodes lack it too
+    CAPABILITY_SHARE_POSITIONS, // an undo keeps the positions of share groups; stock nodes lack it too
     CAPABILITY_COUNT
 };
 

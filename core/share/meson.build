@@ -13,6 +13,6 @@ share_sources = files(
   'window_acquire.c',
   'window_store.c',
 )
-share_deps = [shard_dep, config_dep, metadata_dep, security_dep]
+share_deps = [shard_dep, controller_dep, config_dep, metadata_dep, security_dep]
 share_lib = static_library('share', share_sources, include_directories: root_inc, dependencies: share_deps)
 share_dep = declare_dependency(link_with: share_lib, include_directories: root_inc, dependencies: share_deps)

@@ -41,6 +41,7 @@ enum share_state_op {
     // Takes nothing. Succeeds if there is no state.
     SHARE_STATE_DELETE,
     // Gives all but the batches. Without state, start and complete are SHARE_UNSET and the epochs 0.
+    // It also gives the state of a deleted topic, while that waits to be kept for an undo.
     SHARE_STATE_SUMMARIZE,
     SHARE_STATE_OPS
 };

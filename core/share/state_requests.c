@@ -191,7 +191,7 @@ static void summarize(const struct shard *s, struct shard_call *call, const stru
     call->position = s->journal.position;
 }
 
-static int16_t check_request(const struct shard *s, struct shard_call *call, enum share_state_op op,
+static int16_t check_request(struct shard *s, struct shard_call *call, enum share_state_op op,
                              const struct share_key *key, const struct share_state *in)
 {
     if (key->group.len == 0 || key->group.len > GROUP_BYTES_MAX)
@@ -202,7 +202,8 @@ static int16_t check_request(const struct shard *s, struct shard_call *call, enu
         return shard_refuse(call, KE_INVALID_REQUEST, "The leader epoch must not be negative.");
     if ((op == SHARE_STATE_INITIALIZE || op == SHARE_STATE_WRITE) && in->state_epoch < 0)
         return shard_refuse(call, KE_INVALID_REQUEST, "The state epoch must not be negative.");
-    if (!image_partition(s->image, key->topic_id, key->partition))
+    if (!image_partition(s->image, key->topic_id, key->partition) &&
+        !(op == SHARE_STATE_SUMMARIZE && share_table__find(s, key)))
         return shard_refuse(call, KE_UNKNOWN_TOPIC_OR_PARTITION, "The coordinator knows no such partition.");
     return KE_NONE;
 }

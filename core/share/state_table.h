@@ -30,6 +30,7 @@ struct share_table {
     int64_t log_records;          // that a load would replay
     int64_t updates_per_snapshot; // share.coordinator.snapshot.update.records.per.snapshot
     int64_t prune_interval_ms;    // share.coordinator.state.topic.prune.interval.ms
+    size_t awaited;               // entries of deleted topics that the last pass has left for the history
     struct shard_timer prune;     // runs while the log has enough to drop
     struct {
         struct shard_timer timer; // runs during the pass

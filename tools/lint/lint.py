@@ -43,7 +43,7 @@ ROOMS = {
     'core/health': (core('controller', 'planner', *DECIDERS), []),
     'core/replica': (core(*DECIDERS), []),
     'core/shard': (core(*DECIDERS), []),
-    'core/share': (core('shard', *DECIDERS), []),
+    'core/share': (core('controller', 'shard', *DECIDERS), []),
     'core/group': (core('controller', 'share', 'shard', *DECIDERS), ['pcre2.h']),
     'core/txn': (core('controller', 'shard', *DECIDERS), []),
     'net': (['storage', 'storage/tier'] + core('record', 'config', 'decode', 'security', 'base'), ['uv.h', 'openssl/', 'microhttpd.h']),

@@ -46,6 +46,8 @@ enum kafka_error position_reports_store(struct controller *c, const struct kp_re
     struct event e;
     if (shard < 0 || !position_reports_decode(in, &list))
         return KE_INVALID_REQUEST;
+    if (slice_equal_str(in->details[0].key, REPORT_SHARE_POSITIONS))
+        shard = positions_of_share_groups(shard);
     if (!event_find(c->image, in->id, &e) || e.type == EVENT_OFFSETS_CHANGED || e.state == EVENT_UNDONE ||
         positions_are_stored(c->image, e.id, shard))
         return KE_NONE;

@@ -12,7 +12,8 @@
 // Adds the positions of a report to the list. False: it is malformed.
 bool position_reports_decode(const struct kp_report_history_request *in, struct positions *list);
 
-// REPORT_POSITIONS, REPORT_RESTORED and REPORT_ABSENT. One that comes too late is accepted and ignored.
+// The first takes REPORT_POSITIONS and REPORT_SHARE_POSITIONS, and the others REPORT_RESTORED and
+// REPORT_ABSENT. One that comes too late is accepted and ignored.
 enum kafka_error position_reports_store(struct controller *c, const struct kp_report_history_request *in,
                                         struct record_list *records);
 enum kafka_error position_reports_restored(struct controller *c, const struct kp_report_history_request *in,

@@ -16,6 +16,7 @@
 #include "core/base/strbuf.h"
 #include "core/config/check.h"
 #include "core/controller/undo/kept_topic.h"
+#include "core/metadata/release.h"
 #include "core/metadata/topic_name.h"
 
 #define TEXT_BYTES_MAX 32000
@@ -239,6 +240,39 @@ bool positions_are_lost(const struct image *image, log_offset id)
     return !slice_is_null(event_detail(image, id, SLICE_LIT(PREFIX "lost")));
 }
 
+// ---- share groups
+
+static const struct image_topic *share_state_topic(const struct image *image)
+{
+    return image_topic_named(image, SLICE_LIT(TOPIC_SHARE_GROUP_STATE));
+}
+
+void positions_include_share_groups(struct record_list *records, const struct image *image, log_offset id)
+{
+    if (share_state_topic(image) && release_cluster_can(image, CAPABILITY_SHARE_POSITIONS, NULL))
+        event_set_detail(records, id, SLICE_LIT(PREFIX "share"), SLICE_LIT("true"));
+}
+
+// After a downgrade, no shard may wait for a controller that cannot store them.
+bool positions_have_share_groups(const struct image *image, log_offset id)
+{
+    return !slice_is_null(event_detail(image, id, SLICE_LIT(PREFIX "share"))) &&
+           release_cluster_can(image, CAPABILITY_SHARE_POSITIONS, NULL);
+}
+
+bool positions_lack_share_groups(const struct image *image, log_offset id)
+{
+    return share_state_topic(image) && !positions_have_share_groups(image, id);
+}
+
+bool positions_await_share_groups(const struct image *image, const struct event *e, partition_id shard)
+{
+    return (e->state == EVENT_KEPT || e->state == EVENT_UNDOING) &&
+           positions_have_share_groups(image, e->id) &&
+           !positions_are_stored(image, e->id, positions_of_share_groups(shard)) &&
+           !positions_are_restored_by(image, e->id, shard);
+}
+
 // ---- the undo of a topic's event
 
 static struct slice restored_key(partition_id shard, struct key *key)
@@ -286,20 +320,32 @@ bool positions_are_restored(const struct image *image, const struct event *e)
     return true;
 }
 
-partition_id positions_leaderless_shard(const struct image *image, const struct event *e)
+// Any partition of the share coordinators may be the one that a shard with a leader waits for.
+static const char *leaderless_share_state(const struct image *image, const struct event *e,
+                                          struct arena *arena)
+{
+    const struct image_topic *t = positions_have_share_groups(image, e->id) ? share_state_topic(image) : NULL;
+    for (partition_id i = 0; t && i < topic_partition_count(t); i++)
+        if (topic_partition(t, i)->leader == LEADER_NONE)
+            return arena_printf(arena, TOPIC_SHARE_GROUP_STATE "-%d", i);
+    return NULL;
+}
+
+const char *positions_leaderless_partition(const struct image *image, const struct event *e,
+                                           struct arena *arena)
 {
     const struct image_topic *shards = image_topic_named(image, SLICE_LIT(TOPIC_CONSUMER_OFFSETS));
     partition_id found = -1;
     if (!shards || !image_topic(image, event_new_topic(image, e->id)))
-        return -1;
+        return NULL;
     for (partition_id shard = 0; shard < topic_partition_count(shards); shard++) {
         if (positions_are_restored_by(image, e->id, shard))
             continue;
         if (topic_partition(shards, shard)->leader != LEADER_NONE)
-            return -1;
+            return leaderless_share_state(image, e, arena);
         found = shard;
     }
-    return found;
+    return found >= 0 ? arena_printf(arena, TOPIC_CONSUMER_OFFSETS "-%d", found) : NULL;
 }
 
 // ---- the event of a group

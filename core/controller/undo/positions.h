@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // Groups' positions as details of an event (history.h), and what coordinators report about them.
 //
-// A *shard* is a partition of __consumer_offsets. The event of a topic has these details:
+// A *position* is the offset from which a group has yet to work in a partition: the start offset of a share
+// group, and the committed offset of any other. A *shard* is a partition of __consumer_offsets. The event of
+// a topic has these details:
 //
-//   group SHARD N         the positions of that shard's groups, in texts numbered from 0
+//   group SHARD N         the positions of that shard's groups, in texts numbered from 0. Those of its share
+//                         groups are under the negative SHARD of positions_of_share_groups
+//   group share           the event keeps the positions of share groups too
 //   group SHARD restored  the id of the new topic, once the shard has stored them for it
-//   group lost            some positions found no room
+//   group lost            some positions found no room, or could not be read
 //
 // The event of a group has its former offsets as those of shard 0, without the group's id.
 #ifndef KRAFT_CONTROLLER_POSITIONS_H
@@ -19,11 +23,12 @@
 
 // A coordinator's reports all have the type EVENT_OFFSETS_CHANGED. The key of the first detail says what it
 // reports, and any further details are texts of positions.
-#define REPORT_CHANGE "change"       // offsets_change_format(), for a new event
-#define REPORT_UNDONE "undone"       // ATTEMPT [REFUSAL], of a group's event
-#define REPORT_POSITIONS "positions" // SHARD [lost], for a topic's event
-#define REPORT_RESTORED "restored"   // SHARD NEW-TOPIC-ID
-#define REPORT_ABSENT "absent"       // every value is a name; it fails if there is such a topic
+#define REPORT_CHANGE "change"         // offsets_change_format(), for a new event
+#define REPORT_UNDONE "undone"         // ATTEMPT [REFUSAL], of a group's event
+#define REPORT_POSITIONS "positions"   // SHARD [lost], for a topic's event
+#define REPORT_RESTORED "restored"     // SHARD NEW-TOPIC-ID
+#define REPORT_ABSENT "absent"         // every value is a name; it fails if there is such a topic
+#define REPORT_SHARE_POSITIONS "share" // like REPORT_POSITIONS, for the shard's share groups
 #define REFUSAL_MEMBERS "members"
 #define REFUSAL_SHARE_GROUP "share"
 
@@ -63,6 +68,24 @@ size_t positions_stored_bytes(const struct image *image, log_offset id);
 void positions_mark_lost(struct record_list *records, log_offset id);
 bool positions_are_lost(const struct image *image, log_offset id); // some are
 
+// ---- share groups
+
+// The `shard` of the functions above for its share groups. Releases before 0.7.0, which would take their
+// positions for committed offsets, never read it.
+static inline partition_id positions_of_share_groups(partition_id shard)
+{
+    return -1 - shard;
+}
+
+// For a new event of a topic: appends one record if the cluster has share groups and can keep their
+// positions.
+void positions_include_share_groups(struct record_list *records, const struct image *image, log_offset id);
+bool positions_have_share_groups(const struct image *image, log_offset id);
+// Whether the cluster has share groups that the event has left out.
+bool positions_lack_share_groups(const struct image *image, log_offset id);
+// Whether the event would still take the positions of this shard's share groups.
+bool positions_await_share_groups(const struct image *image, const struct event *e, partition_id shard);
+
 // ---- the undo of a topic's event
 
 void positions_mark_restored(struct record_list *records, log_offset id, partition_id shard,
@@ -70,8 +93,9 @@ void positions_mark_restored(struct record_list *records, log_offset id, partiti
 bool positions_are_restored_by(const struct image *image, log_offset id, partition_id shard);
 // Whether every shard has stored its positions for the new topic, or that topic is gone again.
 bool positions_are_restored(const struct image *image, const struct event *e);
-// A shard that has yet to store them, if none of those has a leader; else -1.
-partition_id positions_leaderless_shard(const struct image *image, const struct event *e);
+// The name of a partition without a leader for which all the remaining shards wait; NULL none.
+const char *positions_leaderless_partition(const struct image *image, const struct event *e,
+                                           struct arena *arena);
 
 // ---- the event of a group
 

@@ -6,9 +6,10 @@
 #include "core/base/unit_text.h"
 #include "core/config/cleanup_change.h"
 #include "core/controller/protected_topics.h"
+#include "core/controller/undo/positions.h"
 #include "core/protocol/gen/report_history_request.h"
 
-#define RECORDS_OF_EVENT (5 + 2 * RETENTION_KEYS) // at most, when it begins
+#define RECORDS_OF_EVENT (6 + 2 * RETENTION_KEYS) // at most, when it begins
 
 // ---- ranges -----------------------------------------------------------------------------------------------
 static struct removals removals_of(struct controller *c, struct slice name, struct uuid topic)
@@ -54,6 +55,7 @@ static struct event begin_event(struct controller *c, const struct image_topic *
                      slice_str(arena_printf(c->arena, "%d %d", topic_partition_count(t),
                                             p ? p->replicas_count - p->adding_count : 1)));
     store_former_retention(c, t, e.id, records);
+    positions_include_share_groups(records, c->image, e.id);
     return e;
 }
 

@@ -84,6 +84,7 @@ static const char *store_details(struct controller *c, const struct event *e, co
     uint32_t before = records->count;
     event_set_detail(records, e->id, EPOCH_KEY, slice_str(arena_printf(c->arena, "%d", epoch)));
     store_configs(c, e, records);
+    positions_include_share_groups(records, c->image, e->id);
     bool fits = kept_partitions_store(records, c->image, e->id, partitions, count);
     size_t sum = *bytes;
     for (uint32_t i = before; i < records->count; i++)
@@ -196,10 +197,11 @@ static struct refusal undo(struct controller *c, const struct event *e, struct u
         undo->outcome = slice_str(arena_printf(
             c->arena,
             "Topic %.*s has the records, configs and groups' positions that %.*s had at its "
-            "deletion%s.%s%s%s%s",
+            "deletion%s.%s%s%s%s%s",
             SLICE_ARG(undo->name), SLICE_ARG(e->subject),
             missing ? arena_printf(c->arena, ", but %s", missing) : "",
             positions_are_lost(c->image, e->id) ? " The positions of some groups were not kept." : "",
+            topic_undo_lost_share_groups(c, e),
             topic_undo_replaces(c, e, undo) ? " It replaces an empty topic." : "",
             topic_undo_lost_readers(c, e, undo->name),
             find_namesakes(c, e, undo) ? " Another topic had this name meanwhile, so a consumer that has "

@@ -71,6 +71,14 @@ const char *topic_undo_lost_readers(struct controller *c, const struct event *e,
     return who ? arena_printf(c->arena, " The ACLs do not let %s read the new topic yet.", who) : "";
 }
 
+const char *topic_undo_lost_share_groups(const struct controller *c, const struct event *e)
+{
+    return positions_lack_share_groups(c->image, e->id) ? " The entry has no positions of share groups. Set "
+                                                          "those with 'kraft-admin groups reset-offsets', or "
+                                                          "they may skip the waiting records."
+                                                        : "";
+}
+
 // The namesake is deleted like any topic, so a record that has reached it at the last moment is kept.
 static struct refusal replace_namesake(struct controller *c, const struct event *e,
                                        struct record_list *records)
@@ -267,7 +275,7 @@ void topic_undo_rule_out(struct record_list *records, const struct event *e, con
 
 bool topic_undo_is_stalled(struct controller *c, const struct event *e)
 {
-    return e->state == EVENT_UNDOING && positions_leaderless_shard(c->image, e) >= 0 &&
+    return e->state == EVENT_UNDOING && positions_leaderless_partition(c->image, e, c->arena) &&
            topic_undo_is_through(c, e);
 }
 
@@ -341,11 +349,10 @@ struct slice topic_undo_describe(struct controller *c, const struct event *e, co
     else if (missing)
         what = arena_printf(c->arena, "%s; %s", what, missing);
     if (positions_are_lost(c->image, e->id))
-        what = arena_printf(c->arena, "%s; the positions of some groups found no room", what);
+        what = arena_printf(c->arena, "%s; the positions of some groups were not kept", what);
     if (topic_undo_is_stalled(c, e))
-        what = arena_printf(c->arena,
-                            "%s; groups' positions wait until " TOPIC_CONSUMER_OFFSETS "-%d has a leader",
-                            what, positions_leaderless_shard(c->image, e));
+        what = arena_printf(c->arena, "%s; groups' positions wait until %s has a leader", what,
+                            positions_leaderless_partition(c->image, e, c->arena));
     return slice_str(what);
 }
 

@@ -330,7 +330,8 @@ int16_t share_group_prepare_deletion(struct share_group *c, struct shard_call *c
     }
     struct partition_set topics = {0};
     for (int32_t i = 0; i < c->initialized.count; i++)
-        partition_set_add(&topics, (struct assigned_partition){.topic = c->initialized.items[i].topic});
+        if (image_topic(s->image, c->initialized.items[i].topic)) // a deleted one stays a while for its undo
+            partition_set_add(&topics, (struct assigned_partition){.topic = c->initialized.items[i].topic});
     for (int32_t i = 0; i < c->initializing.count; i++)
         partition_set_add(&topics, (struct assigned_partition){.topic = c->initializing.items[i].topic});
     partition_set_sort(&topics);

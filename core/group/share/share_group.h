@@ -97,6 +97,12 @@ bool share_group_reconcile(struct share_group_member *m); // returns whether its
 bool share_group_has_topic(const struct partition_set *set, struct uuid topic);
 // Starts to initialize the partitions that have no state. False if some must wait, so call it again later.
 bool share_group_initialize(struct share_group *c, struct subscribed_topics topics);
+// The same for those of these partitions that are not being initialized yet. None of them has state.
+void share_group_add_partitions(struct share_group *c, const struct partition_set *partitions);
+// `partitions` is moved into the action. The caller sets its `finish`.
+void share_group_action_init(struct share_group_action *a, const struct share_group *c,
+                             enum share_state_op op, struct partition_set partitions);
+void share_group_action_fini(struct share_group_action *a);
 // The next two need a group without an action, and return the one that they start.
 // `partitions` is moved into the action, whose `starts` the caller fills in.
 struct share_group_action *share_group_reset(struct share_group *c, struct partition_set *partitions);

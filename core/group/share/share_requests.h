@@ -14,6 +14,7 @@
 #include "core/protocol/gen/share_group_heartbeat_request.h"
 #include "core/protocol/gen/share_group_heartbeat_response.h"
 #include "core/shard/shard.h"
+#include "core/share/state.h"
 
 #define SHARE_GROUP_JOIN_WAIT_MS 2000 // longest that a joining member waits for partitions to be initialized
 
@@ -40,13 +41,13 @@ int16_t group_delete_share_offsets(struct shard *s, struct shard_call *call,
                                    const struct kp_delete_share_group_offsets_request *in,
                                    struct kp_delete_share_group_offsets_response *out);
 
-// An action of a group shard: initializes or deletes the stored state of some share partitions.
+// An action of a group shard: initializes, deletes or summarizes the stored state of some share partitions.
 struct share_group_action {
     struct shard_action base;
     struct arena arena;              // holds what the fields point to; the driver may allocate from it
     struct slice group_id;           // whose state
     struct partition_set partitions; // at least one
-    bool deletes;                    // otherwise it initializes, with the next two
+    enum share_state_op op;          // an initialization takes the next two, and a summary gives `starts`
     int32_t state_epoch;             // higher than that of any earlier attempt
     log_offset *starts;              // by partition; -1 leaves it to share.auto.offset.reset
     int16_t *errors;                 // by partition; the driver's results

@@ -67,17 +67,30 @@ static bool remove_all(struct partition_set *set, const struct partition_set *ot
 
 static void finish(struct shard *s, struct shard_action *base);
 
-static struct share_group_action *start(struct share_group *c, struct partition_set partitions, bool deletes)
+void share_group_action_init(struct share_group_action *a, const struct share_group *c,
+                             enum share_state_op op, struct partition_set partitions)
 {
-    MUST(!c->action);
     MUST(partitions.count > 0);
-    struct share_group_action *a = mem_alloc(sizeof *a);
-    *a = (struct share_group_action){
-        .base.finish = finish, .partitions = partitions, .deletes = deletes, .state_epoch = c->epoch};
+    *a = (struct share_group_action){.partitions = partitions, .op = op, .state_epoch = c->epoch};
     arena_init(&a->arena);
     a->group_id = arena_dup_slice(&a->arena, c->group->id);
     a->starts = ARENA_ARRAY(&a->arena, a->starts, partitions.count);
     a->errors = ARENA_ARRAY(&a->arena, a->errors, partitions.count);
+}
+
+void share_group_action_fini(struct share_group_action *a)
+{
+    partition_set_free(&a->partitions);
+    arena_fini(&a->arena);
+}
+
+static struct share_group_action *start(struct share_group *c, struct partition_set partitions,
+                                        enum share_state_op op)
+{
+    MUST(!c->action);
+    struct share_group_action *a = mem_alloc(sizeof *a);
+    share_group_action_init(a, c, op, partitions);
+    a->base.finish = finish;
     c->action = a;
     shard_timer_stop(c->group->shard, &c->retry);
     share_group_write_state(c);
@@ -93,10 +106,11 @@ static void join_wait_over(struct shard *s, struct shard_timer *t)
 // A partition that was added to a topic of the group starts at 0, so that its first records are not skipped.
 static void start_initializing(struct share_group *c)
 {
-    struct share_group_action *a = start(c, partition_set_copy(&c->initializing), false);
+    struct share_group_action *a = start(c, partition_set_copy(&c->initializing), SHARE_STATE_INITIALIZE);
     for (int32_t i = 0; i < a->partitions.count; i++)
         a->starts[i] =
             share_group_has_topic(&c->initialized, a->partitions.items[i].topic) ? 0 : START_BY_POLICY;
+    share_positions_set_starts(c->group->shard, a);
     if (c->failures == 0)
         shard_timer_start(c->group->shard, &c->join_wait, SHARE_GROUP_JOIN_WAIT_MS, join_wait_over);
 }
@@ -110,7 +124,7 @@ static struct share_group_action *start_deleting(struct share_group *c)
         for (partition_id p = 0; p == 0 || (t && p < topic_partition_count(t)); p++)
             partition_set_add(&all, (struct assigned_partition){.topic = topic, .index = p});
     }
-    return start(c, all, true);
+    return start(c, all, SHARE_STATE_DELETE);
 }
 
 int64_t share_group_retry_ms(const struct share_group *c)
@@ -140,13 +154,22 @@ static void retry_due(struct shard *s, struct shard_timer *t)
     start_next(LIST_ENTRY(t, struct share_group, retry));
 }
 
+static void add_initializing(struct share_group *c, const struct partition_set *partitions)
+{
+    add_all(&c->initializing, partitions);
+    if (c->action || shard_timer_running(&c->retry))
+        share_group_write_state(c);
+    else
+        start_initializing(c);
+}
+
 bool share_group_initialize(struct share_group *c, struct subscribed_topics topics)
 {
     struct partition_set missing = {0};
     bool complete = true;
     for (int32_t i = 0; i < topics.count; i++) {
         struct uuid topic = topic_id(topics.items[i]);
-        if (share_group_has_topic(&c->deleting, topic)) {
+        if (share_group_has_topic(&c->deleting, topic) || share_positions_are_coming(c, topic)) {
             complete = false;
             continue;
         }
@@ -159,14 +182,18 @@ bool share_group_initialize(struct share_group *c, struct subscribed_topics topi
                         (int64_t)missing.count * FOOTPRINT_SHARE_PARTITION_BYTES)) {
         complete = false;
     } else if (missing.count > 0) {
-        add_all(&c->initializing, &missing);
-        if (c->action || shard_timer_running(&c->retry))
-            share_group_write_state(c);
-        else
-            start_initializing(c);
+        add_initializing(c, &missing);
     }
     partition_set_free(&missing);
     return complete;
+}
+
+void share_group_add_partitions(struct share_group *c, const struct partition_set *partitions)
+{
+    if (partition_set_count_common(partitions, &c->initializing) == partitions->count)
+        return;
+    share_group_raise_epoch(c, 1);
+    add_initializing(c, partitions);
 }
 
 // The new state epoch also fences the leaders that still have the old state in memory.
@@ -175,7 +202,7 @@ struct share_group_action *share_group_reset(struct share_group *c, struct parti
     add_all(&c->initializing, partitions);
     (void)remove_all(&c->initializing, &c->initialized, SAME_PARTITION);
     share_group_raise_epoch(c, 1);
-    struct share_group_action *a = start(c, *partitions, false);
+    struct share_group_action *a = start(c, *partitions, SHARE_STATE_INITIALIZE);
     *partitions = (struct partition_set){0};
     return a;
 }
@@ -200,26 +227,30 @@ void share_group_resume_state(struct share_group *c)
     start_next(c);
 }
 
+// Returns whether the set changed.
+static bool remove_deleted_topics(struct share_group *c, struct partition_set *set)
+{
+    struct shard *s = c->group->shard;
+    struct partition_set gone = {0};
+    for (int32_t i = 0; i < set->count; i++) {
+        const struct assigned_partition *p = &set->items[i];
+        if ((i == 0 || !uuid_equal(p->topic, p[-1].topic)) && !image_topic(s->image, p->topic) &&
+            !(set == &c->initialized && share_positions_are_awaited(s, p->topic)))
+            partition_set_add(&gone, *p);
+    }
+    bool changed = gone.count > 0 && remove_all(set, &gone, SAME_TOPIC);
+    partition_set_free(&gone);
+    return changed;
+}
+
 // The share coordinator drops the state of a deleted topic by itself.
 void share_group_forget_deleted_topics(struct share_group *c)
 {
-    struct partition_set *sets[] = {&c->initializing, &c->initialized, &c->deleting};
-    struct partition_set gone = {0};
-    for (size_t i = 0; i < sizeof sets / sizeof *sets; i++) {
-        for (int32_t j = 0; j < sets[i]->count; j++) {
-            const struct assigned_partition *p = &sets[i]->items[j];
-            if ((j == 0 || !uuid_equal(p->topic, p[-1].topic)) &&
-                !image_topic(c->group->shard->image, p->topic))
-                partition_set_add(&gone, *p);
-        }
-    }
-    if (gone.count == 0)
-        return;
-    partition_set_sort(&gone);
-    for (size_t i = 0; i < sizeof sets / sizeof *sets; i++)
-        (void)remove_all(sets[i], &gone, SAME_TOPIC);
-    partition_set_free(&gone);
-    share_group_write_state(c);
+    bool changed = remove_deleted_topics(c, &c->initializing);
+    changed |= remove_deleted_topics(c, &c->initialized);
+    changed |= remove_deleted_topics(c, &c->deleting);
+    if (changed)
+        share_group_write_state(c);
 }
 
 // ---- results
@@ -229,7 +260,8 @@ void share_group_forget_deleted_topics(struct share_group *c)
 // because its caller is told the result of each partition.
 static int16_t store_results(struct share_group *c, const struct share_group_action *a)
 {
-    enum match unit = a->answer && !a->deletes ? SAME_PARTITION : SAME_TOPIC;
+    bool deletes = a->op == SHARE_STATE_DELETE;
+    enum match unit = a->answer && !deletes ? SAME_PARTITION : SAME_TOPIC;
     struct partition_set done = partition_set_copy(&a->partitions);
     struct partition_set failed = {0};
     int16_t error = KE_NONE;
@@ -242,9 +274,9 @@ static int16_t store_results(struct share_group *c, const struct share_group_act
             error = a->errors[i];
     }
     (void)remove_all(&done, &failed, unit);
-    if (a->deletes ? remove_all(&c->deleting, &done, SAME_TOPIC)
-                   : remove_all(&c->initializing, &done, SAME_PARTITION)) {
-        if (!a->deletes)
+    if (deletes ? remove_all(&c->deleting, &done, SAME_TOPIC)
+                : remove_all(&c->initializing, &done, SAME_PARTITION)) {
+        if (!deletes)
             add_all(&c->initialized, &done);
         c->topics_version = -1;
         share_group_write_state(c);
@@ -262,8 +294,8 @@ static void note_failure(struct share_group *c, const struct share_group_action 
     shard_timer_start(s, &c->retry, share_group_retry_ms(c), retry_due);
     if (++c->failures >= FAILURES_BEFORE_WARNING)
         log_warn(s->log, "group",
-                 a->deletes ? "cannot delete the state of a share group, retrying"
-                            : "cannot initialize the state of a share group, retrying",
+                 a->op == SHARE_STATE_DELETE ? "cannot delete the state of a share group, retrying"
+                                             : "cannot initialize the state of a share group, retrying",
                  "group=" SLICE_FMT " error=%s topic=__share_group_state", SLICE_ARG(a->group_id),
                  kafka_error_name(error));
 }
@@ -302,7 +334,6 @@ static void finish(struct shard *s, struct shard_action *base)
     struct share_group_action *a = LIST_ENTRY(base, struct share_group_action, base);
     if (s) // a group is not deleted while it has an action
         conclude(group_find(s, a->group_id)->share, a);
-    partition_set_free(&a->partitions);
-    arena_fini(&a->arena);
+    share_group_action_fini(a);
     mem_free(a);
 }

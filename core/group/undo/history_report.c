@@ -19,6 +19,12 @@ static bool is_of_change(const struct history_report *r)
     return r->request.id < 0;
 }
 
+// No undo waits for these, if the controller is of a release that does not know them.
+static bool may_be_refused(const struct history_report *r)
+{
+    return is_of_change(r) || slice_equal_str(r->request.details[0].key, REPORT_SHARE_POSITIONS);
+}
+
 static void free_report(struct history_report *r)
 {
     arena_fini(&r->arena);
@@ -60,7 +66,7 @@ static void finish(struct shard *s, struct shard_action *action)
     struct offset_history *h = &group_shard_of(s)->history;
     bool is_refused = r->error == KE_INVALID_REQUEST || r->error == KE_UNSUPPORTED_VERSION;
     h->sending = false;
-    if (r->error == KE_NONE || (is_refused && is_of_change(r))) {
+    if (r->error == KE_NONE || (is_refused && may_be_refused(r))) {
         h->failures = 0;
         free_report(r);
         send_next(s);

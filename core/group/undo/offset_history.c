@@ -11,6 +11,7 @@ void offset_history_init(struct offset_history *h)
     hmap_init(&h->undos, HMAP_U64);
     hmap_init(&h->topics, HMAP_U64);
     hmap_init(&h->awaited, HMAP_UUID);
+    hmap_init(&h->share_events, HMAP_U64);
 }
 
 void offset_history_fini(struct offset_history *h)
@@ -18,6 +19,7 @@ void offset_history_fini(struct offset_history *h)
     history_reports_free(h);
     former_offsets_fini(h);
     topic_positions_fini(h);
+    share_positions_fini(h);
 }
 
 static bool follow_event(struct shard *s, log_offset id)

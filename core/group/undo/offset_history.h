@@ -11,6 +11,8 @@
 
 struct committed_offset;
 struct group;
+struct share_group;
+struct share_group_action;
 
 #define RECENT_CHANGES 16
 
@@ -34,6 +36,9 @@ struct offset_history {
     struct hmap topics;      // event id -> struct topic_event
     struct hmap awaited;     // id of a deleted topic whose offsets stay for now -> its struct topic_event
     struct shard_timer wait; // limits how long commits are deferred for those
+
+    struct hmap share_events;        // event id -> struct share_event
+    struct shard_timer share_review; // runs while there are any
 };
 
 // ---- offset_history.c
@@ -95,6 +100,22 @@ bool topic_positions_follow(struct shard *s, log_offset id, const struct event *
 int16_t topic_positions_defer(struct shard *s, struct shard_call *call, bool can_wait);
 // Like former_offsets_are_held, but only against deletions: an undo replaces no offset of a new topic.
 bool topic_positions_are_held(const struct group *g);
+// The topic that the event's undo is filling; NULL none.
+const struct image_topic *topic_positions_new_topic(const struct image *image, const struct event *e);
+// Reports, once for each new topic, that all groups of the shard have their positions there.
+void topic_positions_confirm(struct shard *s, log_offset id);
 void topic_positions_fini(struct offset_history *h);
+
+// ---- share_positions.c
+
+// For an event that can be undone or is being undone. True: it concerns share groups, so this file confirms.
+bool share_positions_follow(struct shard *s, const struct event *e);
+// Whether the groups must remember their partitions of this deleted topic.
+bool share_positions_are_awaited(struct shard *s, struct uuid topic);
+// Whether an undo has created the topic, and the group's positions for it are not in the image yet.
+bool share_positions_are_coming(const struct share_group *c, struct uuid topic);
+// Replaces the starts of an initialization with the positions that undos have for them.
+void share_positions_set_starts(struct shard *s, struct share_group_action *a);
+void share_positions_fini(struct offset_history *h);
 
 #endif

@@ -6,6 +6,7 @@
 // shard's log for that long, where the next coordinator would find them, but no client sees them.
 //
 // The positions are written in the step that first sees the new topic, so before any request can name it.
+// Those of share groups take longer (share_positions.c).
 #include "core/base/mem.h"
 #include "core/controller/undo/kept_topic.h"
 #include "core/controller/undo/removal.h"
@@ -24,6 +25,7 @@ struct topic_event {
     struct arena arena;        // of the next
     struct positions unstored; // until the image shows them
     struct uuid restored;      // the new topic that has got them; zero none
+    struct uuid confirmed;     // the last one for which that has been reported
     struct topic_event *next;  // while collecting: of the same name
 };
 
@@ -175,14 +177,22 @@ static void restore(struct shard *s, const struct event *e, struct topic_event *
         if (!(g && g->share) && (!o || offsets_are_orphans(g, topic_name(to))))
             offset_history_put_back(group_find_or_add(s, p->group), to, p);
     }
-    char id[UUID_TEXT_BYTES];
     t->restored = topic_id(to);
-    uuid_format(t->restored, id);
-    struct slice head = slice_str(arena_printf(&s->scratch, "%d %s", s->partition, id));
-    history_report_send(s, history_report_create(t->id, REPORT_RESTORED, head, NULL, 0));
 }
 
-static const struct image_topic *new_topic_of(const struct image *image, const struct event *e)
+void topic_positions_confirm(struct shard *s, log_offset id)
+{
+    struct topic_event *t = hmap_get_u64(&history_of(s)->topics, (uint64_t)id);
+    if (!t || uuid_equal(t->confirmed, t->restored))
+        return;
+    char topic[UUID_TEXT_BYTES];
+    t->confirmed = t->restored;
+    uuid_format(t->restored, topic);
+    struct slice head = slice_str(arena_printf(&s->scratch, "%d %s", s->partition, topic));
+    history_report_send(s, history_report_create(id, REPORT_RESTORED, head, NULL, 0));
+}
+
+const struct image_topic *topic_positions_new_topic(const struct image *image, const struct event *e)
 {
     return e->state == EVENT_UNDOING ? image_topic(image, event_new_topic(image, e->id)) : NULL;
 }
@@ -198,7 +208,8 @@ bool topic_positions_follow(struct shard *s, log_offset id, const struct event *
             destroy(hmap_remove_u64(topics, (uint64_t)id));
         return was_awaited;
     }
-    const struct image_topic *to = new_topic_of(s->image, e);
+    const struct image_topic *to = topic_positions_new_topic(s->image, e);
+    bool has_share_groups = share_positions_follow(s, e);
     bool is_stored = positions_are_stored(s->image, id, s->partition);
     if (!t && !to && !is_stored)
         return false;
@@ -206,6 +217,8 @@ bool topic_positions_follow(struct shard *s, log_offset id, const struct event *
         hmap_put_u64(topics, (uint64_t)id, t = create(e));
     if (to && !uuid_equal(t->restored, topic_id(to)))
         restore(s, e, t, to);
+    if (to && !has_share_groups)
+        topic_positions_confirm(s, id);
     return (to || is_stored) && let_go(s, t);
 }
 

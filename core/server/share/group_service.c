@@ -29,6 +29,8 @@ static void call_done(struct share_state_call *call)
     struct partition_call *c = LIST_ENTRY(call, struct partition_call, call);
     struct round *r = c->round;
     r->action->errors[c - r->calls] = call->error;
+    if (call->op == SHARE_STATE_SUMMARIZE)
+        r->action->starts[c - r->calls] = call->state.start;
     if (--r->outstanding == 0)
         coordinator_action_done(&r->action->base);
 }
@@ -40,7 +42,7 @@ static void call_share_coordinators(struct broker_loop *loop, struct share_group
     for (int32_t i = 0; i < a->partitions.count; i++) {
         const struct assigned_partition *p = &a->partitions.items[i];
         r->calls[i] =
-            (struct partition_call){.call = {.op = a->deletes ? SHARE_STATE_DELETE : SHARE_STATE_INITIALIZE,
+            (struct partition_call){.call = {.op = a->op,
                                              .key = {a->group_id, p->topic, p->index},
                                              .state = {.state_epoch = a->state_epoch, .start = a->starts[i]},
                                              .done = call_done},

@@ -75,7 +75,7 @@ void perform(struct share_fixture *sf, const struct share_group_action *a)
         a->errors[i] = KE_NONE;
         if (sf->unreachable >> slot & 1)
             a->errors[i] = KE_COORDINATOR_NOT_AVAILABLE;
-        else if (a->deletes)
+        else if (a->op == SHARE_STATE_DELETE)
             *stored = (struct stored_state){0};
         else if (stored->epoch > a->state_epoch)
             a->errors[i] = KE_FENCED_STATE_EPOCH;

@@ -1,0 +1,311 @@
+// SPDX-License-Identifier: Apache-2.0
+// Hands the share groups' positions in a topic to the topic's event, and gives them to the topic that an undo
+// creates.
+//
+// A share group's positions are with the share coordinators, so neither way is a single step:
+//
+// 1. The shard reads the start offsets of its groups' partitions, and reports them. Until the image shows
+//    them, the groups and the share coordinators keep what they have of a deleted topic.
+// 2. Once there is a new topic too, each group initializes its partitions there with those offsets. No member
+//    can initialize them before.
+// 3. When all are initialized, the shard reports that its positions are restored.
+//
+// Each review takes the step that the image and the groups call for. So the next coordinator simply goes on,
+// and whatever has failed is tried again.
+#include "core/base/mem.h"
+#include "core/controller/loss/losses.h"
+#include "core/controller/undo/kept_topic.h"
+#include "core/controller/undo/removal.h"
+#include "core/group/share/share_group.h"
+
+#define REVIEW_MS 100 // while an event waits for a step
+
+enum hand_in { HAND_IN_DUE, HAND_IN_READING, HAND_IN_REPORTED };
+
+// An event for which the shard may have a step to take.
+struct share_event {
+    log_offset id;
+    struct uuid topic;
+    enum hand_in hand_in;
+};
+
+// Step 1. It belongs to its actions, since the shard may go before them.
+struct reading {
+    log_offset event;
+    struct arena arena;
+    struct positions found;
+    int32_t outstanding;
+    enum { READ_ALL, READ_LACKS_STATE, READ_FAILED } outcome; // the worst so far
+};
+
+struct group_reading {
+    struct share_group_action action;
+    struct reading *whole;
+};
+
+static struct offset_history *history_of(struct shard *s)
+{
+    return &group_shard_of(s)->history;
+}
+
+// ---- handing in
+
+static void hand_in(struct shard *s, const struct reading *r)
+{
+    struct share_event *waiting = hmap_get_u64(&history_of(s)->share_events, (uint64_t)r->event);
+    if (!waiting)
+        return;
+    waiting->hand_in = r->outcome == READ_FAILED ? HAND_IN_DUE : HAND_IN_REPORTED;
+    if (r->outcome == READ_FAILED)
+        return;
+    struct slice *texts = NULL;
+    int32_t count = 0;
+    bool is_whole =
+        positions_encode(&r->found, POSITIONS_REPORT_BYTES_MAX, &texts, &count) && r->outcome == READ_ALL;
+    struct slice head = slice_str(arena_printf(&s->scratch, "%d %s", s->partition, is_whole ? "" : "lost"));
+    history_report_send(s, history_report_create(r->event, REPORT_SHARE_POSITIONS, head, texts, count));
+}
+
+// Where the state is gone, the group starts at the beginning: it had better repeat work than skip it.
+static void take_starts(struct reading *r, const struct share_group_action *a)
+{
+    struct slice group = arena_dup_slice(&r->arena, a->group_id);
+    for (int32_t i = 0; i < a->partitions.count; i++) {
+        bool is_gone = a->errors[i] == KE_UNKNOWN_TOPIC_OR_PARTITION;
+        if (is_gone && r->outcome == READ_ALL)
+            r->outcome = READ_LACKS_STATE;
+        else if (!is_gone && a->errors[i] != KE_NONE)
+            r->outcome = READ_FAILED;
+        positions_add(&r->found, (struct position){.group = group,
+                                                   .topic = a->partitions.items[i].topic,
+                                                   .partition = a->partitions.items[i].index,
+                                                   .exists = true,
+                                                   .epoch = -1,
+                                                   .offset = is_gone ? 0 : a->starts[i]});
+    }
+}
+
+static void finish_reading(struct shard *s, struct shard_action *base)
+{
+    struct group_reading *one = LIST_ENTRY(base, struct group_reading, action.base);
+    struct reading *r = one->whole;
+    if (s)
+        take_starts(r, &one->action);
+    else
+        r->outcome = READ_FAILED;
+    share_group_action_fini(&one->action);
+    mem_free(one);
+    if (--r->outstanding > 0)
+        return;
+    if (s)
+        hand_in(s, r);
+    arena_fini(&r->arena);
+    mem_free(r);
+}
+
+static void read_group(struct reading *r, const struct share_group *c, struct uuid topic)
+{
+    struct partition_set partitions = {0};
+    for (int32_t i = 0; i < c->initialized.count; i++)
+        if (uuid_equal(c->initialized.items[i].topic, topic))
+            partition_set_add(&partitions, c->initialized.items[i]);
+    struct group_reading *one = mem_alloc(sizeof *one);
+    share_group_action_init(&one->action, c, SHARE_STATE_SUMMARIZE, partitions);
+    one->action.base.finish = finish_reading;
+    one->whole = r;
+    r->outstanding++;
+    shard_act(c->group->shard, &one->action.base);
+}
+
+// False: no share group of the shard has positions in the topic.
+static bool begin_reading(struct shard *s, const struct event *e)
+{
+    struct reading *r = NULL;
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&group_shard_of(s)->groups, &at));) {
+        const struct share_group *c = ((const struct group *)slot->value)->share;
+        if (!c || !share_group_has_topic(&c->initialized, e->topic_id))
+            continue;
+        if (!r) {
+            r = mem_alloc(sizeof *r);
+            *r = (struct reading){.event = e->id, .found.arena = &r->arena};
+            arena_init(&r->arena);
+        }
+        read_group(r, c, e->topic_id);
+    }
+    return r != NULL;
+}
+
+// ---- the undo
+
+static struct positions stored_positions(struct shard *s, log_offset id)
+{
+    struct positions list = {.arena = &s->scratch};
+    positions_read(&list, s->image, id, positions_of_share_groups(s->partition));
+    return list;
+}
+
+// The positions of one group are adjacent. A group of another kind may have taken its id.
+static bool restore_group(struct shard *s, const struct image_topic *to, const struct position *first,
+                          const struct position *end)
+{
+    struct group *g = group_find(s, first->group);
+    if (g && (!g->share || share_group_has_topic(&g->share->deleting, topic_id(to))))
+        return true;
+    struct partition_set wanted = {0};
+    for (const struct position *p = first; p < end; p++)
+        if (topic_partition(to, p->partition) &&
+            !(g && partition_set_find(&g->share->initialized, topic_id(to), p->partition)))
+            partition_set_add(&wanted,
+                              (struct assigned_partition){.topic = topic_id(to), .index = p->partition});
+    bool is_restored = wanted.count == 0;
+    partition_set_sort(&wanted);
+    if (!is_restored)
+        share_group_add_partitions(g ? g->share : share_group_create(group_find_or_add(s, first->group)),
+                                   &wanted);
+    partition_set_free(&wanted);
+    journal_boundary(&s->journal);
+    return is_restored;
+}
+
+static bool restore(struct shard *s, const struct event *e, const struct image_topic *to)
+{
+    struct positions list = stored_positions(s, e->id);
+    bool is_restored = true;
+    for (int32_t first = 0, end = 0; first < list.count; first = end) {
+        while (end < list.count && slice_equal(list.items[end].group, list.items[first].group))
+            end++;
+        is_restored &= restore_group(s, to, list.items + first, list.items + end);
+    }
+    return is_restored;
+}
+
+// The event whose undo, which has not ended, has created this topic.
+static bool find_undo(const struct image *image, struct uuid topic, struct event *out)
+{
+    struct topic_origin origin;
+    return topic_origin_find(image, topic, &origin) && event_find(image, origin.event, out) &&
+           out->state == EVENT_UNDOING && uuid_equal(event_new_topic(image, out->id), topic);
+}
+
+bool share_positions_are_coming(const struct share_group *c, struct uuid topic)
+{
+    const struct shard *s = c->group->shard;
+    struct event e;
+    return find_undo(s->image, topic, &e) && share_group_has_topic(&c->initialized, e.topic_id) &&
+           positions_await_share_groups(s->image, &e, s->partition);
+}
+
+// A partition whose kept log is lost starts empty. Its new records must not count as finished.
+static log_offset start_in(const struct image *image, const struct event *e, struct uuid to,
+                           const struct position *p)
+{
+    struct record_loss loss;
+    if (p->offset < 0)
+        return p->offset;
+    if (e->type == EVENT_RECORDS_REMOVED)
+        return rebuilt_offer_position(image, e->id, p->partition, p->offset);
+    if (!loss_find(image, to, p->partition, SLICE_LIT(LOSS_LOG_LOST), &loss) || loss.from >= p->offset)
+        return p->offset;
+    return loss.from > 0 ? loss.from : 0;
+}
+
+void share_positions_set_starts(struct shard *s, struct share_group_action *a)
+{
+    for (int32_t i = 0; i < a->partitions.count; i++) {
+        struct uuid to = a->partitions.items[i].topic;
+        struct event e;
+        if ((i > 0 && uuid_equal(to, a->partitions.items[i - 1].topic)) || !find_undo(s->image, to, &e))
+            continue;
+        struct positions list = stored_positions(s, e.id);
+        for (const struct position *p = list.items; p && p < list.items + list.count; p++) {
+            const struct assigned_partition *found =
+                slice_equal(p->group, a->group_id) ? partition_set_find(&a->partitions, to, p->partition)
+                                                   : NULL;
+            if (found)
+                a->starts[found - a->partitions.items] = start_in(s->image, &e, to, p);
+        }
+    }
+}
+
+// ---- reviews
+
+// Returns whether the event still waits for a step.
+static bool go_on(struct shard *s, struct share_event *waiting)
+{
+    struct event e;
+    if (!event_find(s->image, waiting->id, &e) || positions_are_restored_by(s->image, e.id, s->partition))
+        return false;
+    bool is_possible = positions_have_share_groups(s->image, e.id) && share_groups_enabled(s->image, NULL);
+    if (is_possible && positions_await_share_groups(s->image, &e, s->partition)) {
+        if (waiting->hand_in == HAND_IN_DUE && begin_reading(s, &e))
+            waiting->hand_in = HAND_IN_READING;
+        if (waiting->hand_in != HAND_IN_DUE)
+            return true;
+    }
+    const struct image_topic *to = topic_positions_new_topic(s->image, &e);
+    if (to && is_possible && !restore(s, &e, to))
+        return true;
+    if (to)
+        topic_positions_confirm(s, e.id);
+    return false;
+}
+
+static void forget_deleted_topics(struct shard *s)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&group_shard_of(s)->groups, &at));) {
+        const struct group *g = slot->value;
+        if (g->share)
+            share_group_forget_deleted_topics(g->share);
+        journal_boundary(&s->journal);
+    }
+}
+
+static void review(struct shard *s, struct shard_timer *timer)
+{
+    struct hmap *events = &history_of(s)->share_events;
+    log_offset *settled = ARENA_ARRAY(&s->scratch, settled, hmap_count(events));
+    size_t count = 0, at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(events, &at));) {
+        struct share_event *waiting = slot->value;
+        if (!go_on(s, waiting))
+            settled[count++] = waiting->id;
+    }
+    for (size_t i = 0; i < count; i++)
+        mem_free(hmap_remove_u64(events, (uint64_t)settled[i]));
+    if (count > 0)
+        forget_deleted_topics(s);
+    if (hmap_count(events) > 0)
+        shard_timer_start(s, timer, REVIEW_MS, review);
+}
+
+bool share_positions_follow(struct shard *s, const struct event *e)
+{
+    struct offset_history *h = history_of(s);
+    if (!positions_have_share_groups(s->image, e->id))
+        return false;
+    if (!hmap_get_u64(&h->share_events, (uint64_t)e->id)) {
+        struct share_event first_seen = {.id = e->id, .topic = e->topic_id};
+        hmap_put_u64(&h->share_events, (uint64_t)e->id, mem_dup(&first_seen, sizeof first_seen));
+    }
+    shard_timer_start(s, &h->share_review, 0, review);
+    return true;
+}
+
+bool share_positions_are_awaited(struct shard *s, struct uuid topic)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&history_of(s)->share_events, &at));)
+        if (uuid_equal(((const struct share_event *)slot->value)->topic, topic))
+            return true;
+    return false;
+}
+
+void share_positions_fini(struct offset_history *h)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&h->share_events, &at));)
+        mem_free(slot->value);
+    hmap_fini(&h->share_events);
+}

@@ -1,0 +1,144 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Share groups and streams groups go on where they were after an undo, and after a restore from a backup."""
+import re
+import subprocess
+from pathlib import Path
+
+import kraft
+import pytest
+import releases
+import replicated
+import share_wire
+import sites
+from backups import Backup
+from share_wire import ShareSession
+from streams_member import StreamsMember
+from test_undo_offsets import SETTINGS, admin, entry_of, history
+
+QUEUES = SETTINGS | {'share.coordinator.state.topic.num.partitions': 2}
+JOBS, WORKERS = 'jobs', 'workers'
+
+
+def fill(brokers, partitions=1):
+    """Each partition has 10 jobs, numbered from ten times its index. The group has finished the first 3 of each."""
+    for index in range(partitions):
+        admin(brokers, 'produce', JOBS, '-p', str(index), input=''.join(f'{10 * index + n}\n' for n in range(10)))
+    admin(brokers, 'groups', 'reset-offsets', WORKERS, '--share', '--topic', JOBS, '--to-offset', '3')
+    return [10 * index + n for index in range(partitions) for n in range(3, 10)]
+
+
+def start(cluster, partitions=1):
+    brokers = replicated.start(cluster, 1, extra=QUEUES)
+    brokers.create_topic(JOBS, [[11]] * partitions)
+    return brokers, fill(brokers, partitions)
+
+
+def work(brokers, count, topic=JOBS):
+    return sorted(map(int, admin(brokers, 'consume', topic, '--share-group', WORKERS, '-n', str(count)).stdout.split()))
+
+
+def count_tombstones(node):
+    segments = Path(node.data).glob('__share_group_state-*/*.log')
+    dump = subprocess.check_output([kraft.tool('kraft-dump'), 'log', '--records', *segments], text=True)
+    return len(re.findall(r'value\W+null', dump))
+
+
+def test_the_waiting_jobs_are_delivered_after_a_deletion_a_restart_and_the_undo(cluster):
+    brokers, waiting = start(cluster, 2)
+    admin(brokers, 'topics', 'delete', JOBS, '--yes')
+    kraft.wait_for('the end of the old state', lambda: count_tombstones(brokers[11]) == 2)
+    brokers[11].stop()
+    brokers[11].start()
+    assert 'no positions of share groups' not in admin(brokers, 'undo', entry_of(brokers, JOBS)['id']).stdout
+    assert work(brokers, len(waiting)) == waiting
+
+
+def test_a_member_that_stays_over_the_undo_starts_where_its_group_was(cluster):
+    brokers, _ = start(cluster)
+    share_wire.join(brokers.nodes, WORKERS, 'stays', [JOBS])
+    admin(brokers, 'topics', 'delete', JOBS, '--yes')
+    admin(brokers, 'undo', entry_of(brokers, JOBS)['id'])
+    partition, = share_wire.join(brokers.nodes, WORKERS, 'stays', [JOBS])
+    assert ShareSession(brokers[11].port, WORKERS, [partition], 'stays').acquire()[partition][0][:2] == (3, 9)
+
+
+def test_the_jobs_that_a_trim_takes_from_a_running_group_wait_in_the_new_topic(cluster):
+    brokers, _ = start(cluster)
+    partition, = share_wire.join(brokers.nodes, WORKERS, 'busy', [JOBS])
+    session = ShareSession(brokers[11].port, WORKERS, [partition], 'busy')
+    session.acquire()
+    session.send_fetch(wait_ms=30000)
+    admin(brokers, 'topics', 'trim', JOBS, '-p', '0', '--before', '8', '--yes')
+    admin(brokers, 'undo', entry_of(brokers, JOBS)['id'], '--as', 'trimmed')
+    assert work(brokers, 5, 'trimmed') == [3, 4, 5, 6, 7]
+
+
+@pytest.mark.slow
+def test_an_undo_waits_for_a_share_coordinator_that_was_down_at_the_deletion(cluster):
+    brokers = replicated.start(cluster, 2, extra=QUEUES)
+    for topic, holder in (JOBS, 11), ('__consumer_offsets', 11), ('__share_group_state', 12):
+        brokers.create_topic(topic, [[holder]])
+    waiting = fill(brokers)
+    brokers[12].stop()
+    admin(brokers, 'topics', 'delete', JOBS, '--yes')
+    entry = entry_of(brokers, JOBS)['id']
+    assert admin(brokers, 'undo', entry, '--timeout', '2', check=False).returncode == 1
+    kraft.wait_for('the reason', lambda: 'until __share_group_state-0 has a leader' in history(brokers)[0]['what'])
+    brokers[12].start()
+    admin(brokers, 'undo', entry)
+    assert work(brokers, len(waiting)) == waiting
+
+
+@pytest.mark.slow
+def test_beside_an_older_broker_the_undo_ends_and_says_that_it_has_no_starts(cluster):
+    brokers = replicated.start(cluster, 2, extra=QUEUES)
+    releases.restart_as(brokers[12], releases.release_tools('0.6.0') / 'kraft-server')
+    brokers.create_topic(JOBS, [[11, 12]])
+    fill(brokers)
+    admin(brokers, 'topics', 'delete', JOBS, '--yes')
+    entry = entry_of(brokers, JOBS)['id']
+    assert 'last copy' not in admin(brokers, 'brokers', 'drain', '11', '--dry-run', check=False).stderr
+    assert 'no positions of share groups' in admin(brokers, 'undo', entry).stdout
+
+
+def test_a_restore_sets_the_starts_also_later_and_refuses_a_namesake_of_another_kind(cluster, tmp_path):
+    site = sites.Site([cluster.single(extra=sites.SINGLE | QUEUES)])
+    site.create_topic(JOBS, [[1]] * 2)
+    waiting = fill(site, 2)
+    backup = Backup(site, tmp_path / 'backup')
+    backup.create(JOBS, groups=[WORKERS])
+    assert work(site, len(waiting), backup.restore_at(JOBS)) == waiting
+    site.admin('groups', 'delete', WORKERS, '--yes')
+    site.admin('groups', 'reset-offsets', WORKERS, '--topic', JOBS, '--to-earliest')
+    again = JOBS, '--as', 'again', '--at', 'newest', '-c', 'retention.ms=-1'
+    backup.run('restore', *again, status=1)
+    assert 'is a share group in the backup' in backup.said and not replicated.partitions(site[1], 'again')
+    backup.run('restore', *again, '--skip-group', WORKERS)
+    site.admin('groups', 'delete', WORKERS, '--yes')
+    backup.run('restore', *again)
+    assert work(site, len(waiting), 'again') == waiting
+
+
+def test_a_streams_group_has_its_offsets_after_an_undo_and_after_a_restore(cluster, tmp_path):
+    site = sites.Site([cluster.single(extra=sites.SINGLE | QUEUES)])
+    site.create_topic(JOBS, [[1]])
+    site.write(JOBS, b'done', b'waits')
+    site.admin('groups', 'reset-offsets', 'app', '--topic', JOBS, '--to-offset', '1')
+
+    def run_application():
+        topology = {'epoch': 0, 'subtopologies': [{'subtopologyId': '0', 'sourceTopics': [JOBS]}]}
+        with StreamsMember(site[1].port, 'app', topology=topology) as member:
+            member.until('its task', lambda: member.names() == {'0_0'})
+            member.epoch = -1
+            assert member.heartbeat()['errorCode'] == 0
+        return site.committed('app', JOBS)
+    before = run_application()
+    backup = Backup(site, tmp_path / 'backup')
+    backup.create(JOBS, groups=['app'])
+    site.admin('topics', 'delete', JOBS, '--yes')
+    site.admin('undo', entry_of(site, JOBS)['id'])
+    assert run_application() == before == 1
+    site.admin('topics', 'delete', JOBS, '--yes')
+    site.admin('groups', 'delete', 'app', '--yes')
+    backup.run('restore', JOBS, '--at', 'newest', '-c', 'retention.ms=-1')
+    assert run_application() == before
