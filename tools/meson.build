@@ -88,7 +88,7 @@ admin_sources = files(
   'kraft-admin/brokers/partitions_verify.c', 'kraft-admin/brokers/verify.c', 'kraft-admin/brokers/verify_calls.c',
   'kraft-admin/storage/batch_files.c', 'kraft-admin/storage/cleanup.c', 'kraft-admin/storage/disk_moves.c',
   'kraft-admin/storage/log_dirs_aside.c', 'kraft-admin/storage/log_dirs_drain.c',
-  'kraft-admin/storage/loss_sources.c',
+  'kraft-admin/storage/kept_records.c', 'kraft-admin/storage/loss_sources.c',
   'kraft-admin/storage/losses.c',
   'kraft-admin/storage/restores.c',
   'kraft-admin/undo/accept.c', 'kraft-admin/undo/aside_fetch.c', 'kraft-admin/undo/command.c',

@@ -84,7 +84,7 @@ struct impact_undo {
     int64_t ms;    // for how long the cluster keeps what is removed; may be IMPACT_UNKNOWN
     bool tiered;   // the topic
     bool copy;     // the topic follows a mirror
-    bool mirrored; // it does, or it did
+    bool mirrored; // it does; or it did, and the controller is older than 0.7.0
     bool share;    // the group
 };
 

@@ -93,7 +93,11 @@ static void event_stored(struct step *s, struct controller *c, log_offset id)
     bool of_group = e.type == EVENT_OFFSETS_CHANGED;
     struct timeline_change *change =
         timeline_add(d, of_group ? TIMELINE_OFFSETS : TIMELINE_RECORDS, e.subject, "");
-    change->what = controller_describe_event(c, &e);
+    // The leaders of a topic report one trim separately, so the first report has only a part of its figures.
+    if (!of_group && removal_is_trim(s->after, &e))
+        change->what = slice_str(TEXT(s, "%.*s was trimmed", SLICE_ARG(e.subject)));
+    else
+        change->what = controller_describe_event(c, &e);
     change->scope = of_group ? SCOPE_GROUP : SCOPE_TOPIC;
     change->event = id;
     change->by.principal = e.by.len > 0 ? e.by : SLICE_NULL;

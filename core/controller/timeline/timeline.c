@@ -13,6 +13,7 @@
 #include "core/base/unit_text.h"
 #include "core/config/check.h"
 #include "core/controller/undo/history.h"
+#include "core/controller/undo/records_removed.h"
 #include "core/metadata/release.h"
 #include "core/protocol/gen/describe_history_response.h"
 #include "core/security/authorize.h"
@@ -274,6 +275,8 @@ static void list_change(struct listing *l, enum change_kind kind, struct slice l
         row.host = row.client_id = SLICE_NULL;
     struct event e;
     row.entry = event > 0 && event_find(l->image, event, &e) && e.state == EVENT_KEPT ? event : -1;
+    if (row.entry >= 0 && e.type == EVENT_RECORDS_REMOVED && removal_is_trim(l->image, &e))
+        row.what = records_removed_describe_trims(l->image, &e, l->arena);
     row.subject = slice_str(timeline_text(line, WHAT_BYTES_MAX, l->arena));
     struct slice former = tell_value(l, row.key, row.former), value = tell_value(l, row.key, row.value);
     if (!slice_is_null(row.key))

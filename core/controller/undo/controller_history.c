@@ -104,7 +104,7 @@ static void describe_for_preview(struct controller *c, struct slice topic,
         struct undo_facts facts = undo_facts_of(c->image, t);
         out->is_tiered = facts.tiered;
         out->is_copy = facts.copy;
-        out->was_mirrored = facts.mirrored;
+        out->was_mirrored = facts.copy;
     }
 }
 
@@ -151,6 +151,8 @@ void controller_describe_history(struct controller *c, const struct kp_describe_
         entry->has_expired = !slice_is_null(event_detail(c->image, e->id, SLICE_LIT(REMOVAL_EXPIRED)));
         struct slice joined = event_detail(c->image, e->id, REMOVAL_JOINED_KEY);
         entry->joined_ms = private_state_take_number(&joined);
+        if (in->with_kept_partitions)
+            event_list_kept_partitions(c, e, entry);
         if (in->id >= 0)
             entry->parts = event_parts(c, e, &entry->parts_count);
     }

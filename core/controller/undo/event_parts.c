@@ -6,6 +6,7 @@
 #include "core/controller/undo/kept_topic.h"
 #include "core/controller/undo/positions.h"
 #include "core/controller/undo/removal.h"
+#include "core/protocol/gen/describe_history_response.h"
 #include "core/security/authorize.h"
 
 struct lines {
@@ -106,4 +107,27 @@ struct slice *event_parts(struct controller *c, const struct event *e, int32_t *
             slice_str(arena_printf(c->arena, "and %d more", l.count - EVENT_PARTS_MAX));
     *count = l.count > EVENT_PARTS_MAX ? EVENT_PARTS_MAX + 1 : l.count;
     return l.items;
+}
+
+void event_list_kept_partitions(struct controller *c, const struct event *e,
+                                struct kp_describe_history_response_entry *out)
+{
+    if (e->state != EVENT_KEPT || e->type == EVENT_OFFSETS_CHANGED)
+        return;
+    int32_t count = 0;
+    const struct kept_partition *deleted = NULL;
+    if (e->type == EVENT_TOPIC_DELETED)
+        deleted = kept_partitions_read(c->image, e->id, c->arena, &count);
+    else
+        count = removal_partition_count(c->image, e);
+    out->kept_partitions = arena_zalloc(c->arena, ((size_t)count + 1) * sizeof *out->kept_partitions);
+    for (partition_id i = 0; i < count; i++) {
+        if ((deleted ? deleted[i].holders.count : removal_of_partition(c->image, e->id, i).ranges.count) == 0)
+            continue;
+        struct kp_describe_history_response_kept_partition *p =
+            &out->kept_partitions[out->kept_partitions_count++];
+        p->partition_index = i;
+        if (deleted)
+            BROKER_LIST_STORE(p, holders, deleted[i].holders);
+    }
 }

@@ -281,6 +281,17 @@ static void describe_trims(const struct image *image, const struct event *e, str
                       units_count(partitions, "partition").text);
 }
 
+struct slice records_removed_describe_trims(const struct image *image, const struct event *e,
+                                            struct arena *arena)
+{
+    struct strbuf text = {0};
+    strbuf_add_slice(&text, e->subject);
+    describe_trims(image, e, &text);
+    struct slice what = arena_dup_slice(arena, strbuf_slice(&text));
+    strbuf_fini(&text);
+    return what;
+}
+
 static struct slice describe(struct controller *c, const struct event *e)
 {
     struct strbuf text = {0};

@@ -8,6 +8,9 @@
 
 // Adds an event for each topic whose retention is lowered by the records from number `first` on.
 void records_removed_store_events(struct controller *c, uint32_t first, struct record_list *records);
+// What the trims of an event have removed so far, in words.
+struct slice records_removed_describe_trims(const struct image *image, const struct event *e,
+                                            struct arena *arena);
 
 // records_undo.c: the functions of struct event_kind, and the reports of offers and answers.
 struct refusal records_undo_begin(struct controller *c, const struct event *e, struct undo *undo,

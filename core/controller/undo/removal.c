@@ -20,7 +20,7 @@ static struct slice key_of(const char *word, int32_t number, char out[KEY_BYTES]
 
 bool removal_is_possible(const struct image *image, const struct image_topic *t)
 {
-    return !undo_obstacle(undo_facts_of(image, t), false);
+    return !undo_obstacle(undo_facts_of(image, t));
 }
 
 bool removal_is_trim(const struct image *image, const struct event *e)
@@ -67,7 +67,7 @@ static bool is_topic_as_left(const struct image *image, const struct event *e)
                 image_config_value(image, CONFIG_RESOURCE_TOPIC, e->subject, slice_str(retention_keys[i]))))
             return false;
     const struct image_topic *t = image_topic(image, e->topic_id);
-    return t && !undo_obstacle(undo_facts_by_configs(image, t), false);
+    return t && !undo_obstacle(undo_facts_by_configs(image, t));
 }
 
 const struct event *removals_in_force(const struct removals *r)

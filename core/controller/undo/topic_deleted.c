@@ -2,6 +2,7 @@
 // Stores the event of a deleted topic, and undoes it.
 #include "core/controller/undo/topic_deleted.h"
 
+#include "core/base/strbuf.h"
 #include "core/controller/undo/positions.h"
 #include "core/controller/undo/topic_undo.h"
 #include "core/controller/loss/lost_logs.h"
@@ -107,7 +108,7 @@ void topic_deleted_store_events(struct controller *c, struct record_list *record
         const struct image_topic *t = image_topic(c->image, records->items[i].body.remove_topic.topic_id);
         struct event e = controller__event(c, EVENT_TOPIC_DELETED, topic_id(t), topic_name(t), records);
         event_store(records, &e);
-        const char *why = undo_obstacle(undo_facts_of(c->image, t), true);
+        const char *why = undo_obstacle(undo_facts_of(c->image, t));
         why = why ? why : store_details(c, &e, t, &bytes, records);
         if (why) {
             record_list_cut(records, before);
@@ -174,6 +175,32 @@ static bool find_namesakes(struct controller *c, const struct event *e, struct u
     return found;
 }
 
+static struct slice tell_outcome(struct controller *c, const struct event *e, const struct kept_topic *topic,
+                                 struct undo *undo)
+{
+    const char *missing = topic_undo_missing(c, e);
+    struct strbuf text = {0};
+    strbuf_printf(
+        &text, "Topic %.*s has the records, configs and groups' positions that %.*s had at its deletion%s%s.",
+        SLICE_ARG(undo->name), SLICE_ARG(e->subject), missing ? ", but " : "", missing ? missing : "");
+    if (positions_are_lost(c->image, e->id))
+        strbuf_add_str(&text, " The positions of some groups were not kept.");
+    strbuf_add_str(&text, topic_undo_lost_share_groups(c, e));
+    if (topic_undo_replaces(c, e, undo))
+        strbuf_add_str(&text, " It replaces an empty topic.");
+    strbuf_add_str(&text, topic_undo_lost_readers(c, e, undo->name));
+    strbuf_add_str(&text, topic_undo_drained_broker(c, topic));
+    if (find_namesakes(c, e, undo))
+        strbuf_add_str(&text, " Another topic had this name meanwhile, so a consumer that has been running "
+                              "since then can skip records.");
+    if (slice_equal(undo->name, e->subject))
+        strbuf_add_str(&text, " It has a new id, so a mirror of it stops until its copy is deleted, and the "
+                              "next backup copies it in full.");
+    struct slice outcome = arena_dup_slice(c->arena, strbuf_slice(&text));
+    strbuf_fini(&text);
+    return outcome;
+}
+
 static struct refusal undo(struct controller *c, const struct event *e, struct undo *undo,
                            struct record_list *records)
 {
@@ -192,21 +219,8 @@ static struct refusal undo(struct controller *c, const struct event *e, struct u
     }
     topic.partitions = kept_partitions_read(c->image, e->id, c->arena, &topic.partitions_count);
     struct refusal no = topic_undo_begin(c, e, &topic, undo, records);
-    const char *missing = topic_undo_missing(c, e);
     if (no.code == KE_NONE)
-        undo->outcome = slice_str(arena_printf(
-            c->arena,
-            "Topic %.*s has the records, configs and groups' positions that %.*s had at its "
-            "deletion%s.%s%s%s%s%s",
-            SLICE_ARG(undo->name), SLICE_ARG(e->subject),
-            missing ? arena_printf(c->arena, ", but %s", missing) : "",
-            positions_are_lost(c->image, e->id) ? " The positions of some groups were not kept." : "",
-            topic_undo_lost_share_groups(c, e),
-            topic_undo_replaces(c, e, undo) ? " It replaces an empty topic." : "",
-            topic_undo_lost_readers(c, e, undo->name),
-            find_namesakes(c, e, undo) ? " Another topic had this name meanwhile, so a consumer that has "
-                                         "been running since then can skip records."
-                                       : ""));
+        undo->outcome = tell_outcome(c, e, &topic, undo);
     return no;
 }
 

@@ -106,7 +106,7 @@ bool topic_undo_replaces(const struct controller *c, const struct event *e, cons
 {
     const struct image_topic *t = image_topic_named(c->image, e->subject);
     return t && uuid_equal(topic_id(t), undo->replaces) && slice_equal(undo->name, e->subject) &&
-           !undo_obstacle(undo_facts_of(c->image, t), true);
+           !undo_obstacle(undo_facts_of(c->image, t));
 }
 
 // An open broker outside `taken`, if possible a running one of the rack of the one that leaves;
@@ -148,6 +148,20 @@ static struct broker_list plan_drains(struct controller *c, struct broker_list r
         target.ids[i] = adding->ids[adding->count++] = other;
     }
     return broker_list_union(c->arena, target, *removing);
+}
+
+const char *topic_undo_drained_broker(struct controller *c, const struct kept_topic *topic)
+{
+    for (partition_id i = 0; i < topic->partitions_count; i++) {
+        struct broker_list adding, removing,
+            all = plan_drains(c, topic->partitions[i].replicas, i, &adding, &removing);
+        for (int32_t k = 0; k < all.count; k++)
+            if (drain__marked(c->image, all.ids[k]) && !broker_list_has(removing, all.ids[k]))
+                return arena_printf(
+                    c->arena, " The drained broker %d gets replicas of it, since no other can take them.",
+                    all.ids[k]);
+    }
+    return "";
 }
 
 static bool has_registered_holder(const struct controller *c, const struct kept_partition *p)

@@ -24,6 +24,8 @@ struct kept_topic {
 
 // A sentence, after a space, about those who may read the old topic but not the new one; "" if nobody.
 const char *topic_undo_lost_readers(struct controller *c, const struct event *e, struct slice name);
+// The same if a drained broker would get replicas that cannot move on.
+const char *topic_undo_drained_broker(struct controller *c, const struct kept_topic *topic);
 // The same if the share groups start anew.
 const char *topic_undo_lost_share_groups(const struct controller *c, const struct event *e);
 // Whether the undo deletes the topic that has its name now.

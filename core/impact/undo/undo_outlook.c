@@ -38,11 +38,12 @@ static const char *obstacle(const struct impact_change *c)
 {
     if (c->kind == IMPACT_OFFSETS || c->kind == IMPACT_DELETE_GROUP)
         return c->undo.share ? "the offsets of a share group are not kept" : NULL;
-    struct undo_facts facts = {c->subject, c->partitions_count, c->undo.tiered, c->undo.copy,
-                               c->undo.mirrored};
-    const char *why = undo_obstacle(facts, c->kind == IMPACT_DELETE_TOPIC);
+    const char *why =
+        undo_obstacle((struct undo_facts){c->subject, c->partitions_count, c->undo.tiered, c->undo.copy});
     if (why)
         return why;
+    if (c->kind == IMPACT_DELETE_TOPIC && c->undo.mirrored)
+        return "a controller before 0.7.0 keeps no topic that a mirror has ever copied";
     return c->kind == IMPACT_CONFIGS && !c->cleanup.unknown ? obstacle_in_configs(&c->cleanup) : NULL;
 }
 

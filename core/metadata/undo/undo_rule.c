@@ -4,7 +4,6 @@
 
 #include "core/config/check.h"
 #include "core/config/tier_config.h"
-#include "core/metadata/backup_restores.h"
 #include "core/metadata/mirror/mirrors.h"
 #include "core/metadata/tier_heads.h"
 #include "core/metadata/topic_name.h"
@@ -14,13 +13,11 @@ struct undo_facts undo_facts_by_configs(const struct image *image, const struct 
     struct slice tiering =
         image_config_value(image, CONFIG_RESOURCE_TOPIC, topic_name(t), SLICE_LIT(TIER_ENABLE_KEY));
     struct mirrored_topic origin;
-    bool mirrored = mirrored_topic_of(image, topic_id(t), &origin) &&
-                    !(origin.promoted && backup_restore_is_source(&origin));
+    bool mirrored = mirrored_topic_of(image, topic_id(t), &origin);
     return (struct undo_facts){.topic = topic_name(t),
                                .partitions_count = topic_partition_count(t),
                                .tiered = text_equal_fold(tiering, "true"),
-                               .copy = mirrored && (!origin.promoted || origin.promotion == PROMOTION_DRILL),
-                               .mirrored = mirrored};
+                               .copy = mirrored && (!origin.promoted || origin.promotion == PROMOTION_DRILL)};
 }
 
 struct undo_facts undo_facts_of(const struct image *image, const struct image_topic *t)
@@ -30,7 +27,7 @@ struct undo_facts undo_facts_of(const struct image *image, const struct image_to
     return facts;
 }
 
-const char *undo_obstacle(struct undo_facts facts, bool is_deletion)
+const char *undo_obstacle(struct undo_facts facts)
 {
     if (topic_name_is_internal(facts.topic))
         return "the records of an internal topic are not kept";
@@ -38,7 +35,7 @@ const char *undo_obstacle(struct undo_facts facts, bool is_deletion)
         return "the records of a tiered topic are not kept";
     if (facts.partitions_count > UNDO_PARTITIONS_MAX)
         return "the topic has too many partitions";
-    if (is_deletion ? facts.mirrored : facts.copy)
-        return "the records of a topic that a mirror has copied are not kept";
+    if (facts.copy)
+        return "the records of a mirror's copy are not kept";
     return NULL;
 }

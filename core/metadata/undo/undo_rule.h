@@ -15,8 +15,7 @@ struct undo_facts {
     struct slice topic;
     int32_t partitions_count;
     bool tiered;
-    bool copy;     // it follows a mirror, or is in a drill
-    bool mirrored; // it is a copy, or has been promoted
+    bool copy; // it follows a mirror now, or is in a drill
 };
 
 // Costs all partitions.
@@ -24,8 +23,8 @@ struct undo_facts undo_facts_of(const struct image *image, const struct image_to
 // Does not, and so misses the remote records of a topic whose tiering is just being turned off.
 struct undo_facts undo_facts_by_configs(const struct image *image, const struct image_topic *t);
 
-// Why the topic's deletion, or else a trim or a lowered retention, is not kept; NULL if it is. The text
+// Why the topic's deletion, a trim or a lowered retention is not kept; NULL if it is. The text
 // completes "This cannot be undone: ".
-const char *undo_obstacle(struct undo_facts facts, bool is_deletion);
+const char *undo_obstacle(struct undo_facts facts);
 
 #endif

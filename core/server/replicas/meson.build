@@ -27,6 +27,7 @@ server_sources += files(
   'retention_report.c',
   'topic_needs.c',
   'unacknowledged_tails.c',
+  'undo/kept_copies.c',
   'undo/kept_eviction.c',
   'undo/kept_expiry.c',
   'undo/kept_reports.c',

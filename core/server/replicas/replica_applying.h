@@ -54,6 +54,8 @@ void replica_dismiss(struct applying *a, const struct delta_partition *d, const 
 unsigned replica_find_dir(const struct replica_manager *m, struct uuid id); // dirs_count: none
 // The result may be offline, or dirs_count if no directory is online.
 unsigned replica_choose_dir(struct replica_manager *m, const struct delta_partition *d, struct uuid wanted);
+// The directory with the most room for a move; dirs_count if all are offline or cordoned.
+unsigned replica_choose_move_dir(struct replica_manager *m);
 
 // replica_stored.c
 // Takes the replica's log from those that the start has found. NULL: there is none.

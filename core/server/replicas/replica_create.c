@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/controller/undo/kept_topic.h"
 #include "core/metadata/tier_heads.h"
 #include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_loss.h"
@@ -142,6 +143,28 @@ static void tell_directory(const struct creation *c)
     }
 }
 
+// A kept log comes back in the directory that kept it, even if that has been drained since and is about to be
+// removed. So it moves on. After a restart that holds for as long as the history has the undo.
+static void leave_cordoned_dir(const struct creation *c)
+{
+    struct replica_manager *m = c->a->m;
+    struct uuid topic = topic_id(c->d->topic);
+    struct topic_origin origin;
+    struct event undo;
+    if (c->log == NULL || !m->dirs[c->dir].cordoned) {
+        return;
+    }
+    bool is_undone =
+        topic_origin_find(c->a->image, topic, &origin) && event_find(c->a->image, origin.event, &undo);
+    unsigned target = is_undone ? replica_choose_move_dir(m) : m->dirs_count;
+    if (target < m->dirs_count) {
+        replica_plan_move(m, topic, c->d->index, target);
+    } else if (is_undone || m->seen_image) {
+        log_warn(m->env->log, "log", "a replica begins in a cordoned log directory", "log=%s-%d dir=%s",
+                 c->name, c->d->index, replica_manager_dir_path(m, c->dir));
+    }
+}
+
 void replica_set_mirror(const struct image *image, struct partition *p)
 {
     struct mirrored_topic origin;
@@ -192,6 +215,9 @@ struct partition *replica_create(struct applying *a, const struct delta_partitio
                          .name = slice_dup_str(topic_name(d->topic)),
                          .wanted = partition_directory_of(d->after, m->env->settings->id)};
     find_log(&c);
+    if (!a->abandoned) {
+        leave_cordoned_dir(&c);
+    }
     mem_free(c.name);
     if (a->abandoned) {
         return NULL;

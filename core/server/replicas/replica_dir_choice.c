@@ -85,3 +85,18 @@ unsigned replica_choose_dir(struct replica_manager *m, const struct delta_partit
     }
     return best;
 }
+
+unsigned replica_choose_move_dir(struct replica_manager *m)
+{
+    unsigned best = m->dirs_count;
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        if (replica_manager_dir_is_online(m, i) && !m->dirs[i].cordoned &&
+            (best == m->dirs_count || is_better_dir(&m->dirs[i], &m->dirs[best], true))) {
+            best = i;
+        }
+    }
+    if (best < m->dirs_count) {
+        (void)atomic_fetch_add(&m->dirs[best].arrivals, 1);
+    }
+    return best;
+}

@@ -88,6 +88,7 @@ struct replica_manager {
 
     // Directories for replicas that are not here yet (replica_placement.c).
     struct list interrupted;         // moves; until the first image
+    struct list planned_moves;       // placement; see replica_plan_move
     struct list preferences;         // oldest first; under `lock`
     struct hmap preferences_by_name; // the same
 };
@@ -146,6 +147,11 @@ void replica_note_interrupted_move(struct replica_manager *m, unsigned dir, cons
                                    struct uuid topic_id, partition_id index);
 // After the first image: calls `move` for those that are still wanted, and removes the others. Blocks.
 void replica_resume_moves(struct replica_manager *m, int16_t (*move)(struct partition *p, unsigned dir));
+// Both on the thread that applies images: notes a move of a new replica, and starts those once it has its
+// role.
+void replica_plan_move(struct replica_manager *m, struct uuid topic_id, partition_id index, unsigned dir);
+void replica_start_planned_moves(struct replica_manager *m,
+                                 int16_t (*move)(struct partition *p, unsigned dir));
 // replica_open.c
 int replica_dirs_open(struct replica_manager *m, struct errmsg *msg);
 // replica_settings.c

@@ -11,10 +11,10 @@
 
 // A directory for a replica that the manager does not have yet.
 struct placement {
-    struct list_node link; // in `interrupted` or `preferences`
+    struct list_node link; // in `interrupted`, `planned_moves` or `preferences`
     unsigned dir;          // index in log.dirs
-    struct uuid topic_id;  // of an interrupted move
-    partition_id index;    // of an interrupted move
+    struct uuid topic_id;  // of a move
+    partition_id index;    // of a move
     char name[NAME_BYTES]; // its future log's directory, or "TOPIC-N" of a preference
 };
 
@@ -86,8 +86,29 @@ void replica_resume_moves(struct replica_manager *m, int16_t (*move)(struct part
     }
 }
 
+void replica_plan_move(struct replica_manager *m, struct uuid topic_id, partition_id index, unsigned dir)
+{
+    struct placement *planned = mem_alloc(sizeof *planned);
+    *planned = (struct placement){.topic_id = topic_id, .index = index, .dir = dir};
+    list_add_tail(&m->planned_moves, &planned->link);
+}
+
+void replica_start_planned_moves(struct replica_manager *m,
+                                 int16_t (*move)(struct partition *p, unsigned dir))
+{
+    for (struct list_node *node; (node = list_pop(&m->planned_moves)) != NULL;) {
+        struct placement *planned = LIST_ENTRY(node, struct placement, link);
+        struct partition *p = replica_manager_find(m, &planned->topic_id, planned->index);
+        if (p && replica_manager_dir_is_online(m, planned->dir))
+            (void)move(p, planned->dir);
+        partition_unref(p);
+        mem_free(planned);
+    }
+}
+
 void replica_placements_init(struct replica_manager *m)
 {
+    list_init(&m->planned_moves);
     list_init(&m->interrupted);
     list_init(&m->preferences);
     hmap_init_for_peers(&m->preferences_by_name, HMAP_SLICE);
@@ -96,6 +117,7 @@ void replica_placements_init(struct replica_manager *m)
 void replica_placements_fini(struct replica_manager *m)
 {
     list_splice_tail(&m->preferences, &m->interrupted);
+    list_splice_tail(&m->preferences, &m->planned_moves);
     LIST_FOR_EACH_SAFE(node, &m->preferences)
     {
         mem_free(LIST_ENTRY(node, struct placement, link));

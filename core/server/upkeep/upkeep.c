@@ -359,6 +359,7 @@ static void applied_cb(struct replica_observer *o, const struct image *image, co
 {
     struct upkeep *u = LIST_ENTRY(o, struct upkeep, observer);
     shrink_checks_review(u, image);
+    replica_start_planned_moves(u->broker->replicas, log_mover_move);
     if (!u->resumed) {
         u->resumed = true;
         replica_resume_moves(u->broker->replicas, log_mover_move);

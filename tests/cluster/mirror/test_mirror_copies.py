@@ -129,7 +129,7 @@ def test_the_copy_of_a_protected_topic_is_protected_and_still_follows(east, west
     until('the new start', lambda: json.loads(west.admin('topics', 'offsets', 'guarded', '-o', 'json').stdout)[0]['start_offset'] == 1)
     east.admin('topics', 'alter', 'guarded', '--delete-config', 'kraft.protected')
     until('the end of the protection', lambda: 'kraft.protected' not in configs())
-    assert 'a mirror has copied are not kept' in west.admin('topics', 'delete', 'guarded', '--dry-run').stderr
+    assert "a mirror's copy are not kept" in west.admin('topics', 'delete', 'guarded', '--dry-run').stderr
 
 
 def test_a_topic_that_is_created_again_stops_until_its_copy_is_deleted(east, west):

@@ -264,3 +264,26 @@ def test_release_0_4_has_its_losses_listed_and_accepted(cluster):
     assert refused.returncode == 1 and 'kraft-admin replay --topic=t' in refused.stderr
     run(node, 'accept', entry['id'])
     assert history(node) == [] and not list(Path(node.data).glob('*-stray'))
+
+
+@pytest.mark.parametrize('past', ['migration', pytest.param('switchover', marks=pytest.mark.slow)])
+def test_a_deletion_is_undone_whatever_mirrors_have_done_with_the_topic_before(cluster, past):
+    with kraft.Cluster() as other:
+        east, west = (sites.Site([each.single(extra=dict(sites.SINGLE))]) for each in (other, cluster))
+        east.create_topic('dr-t', [[1]])
+        east.write('dr-t', b'copied')
+        west.mirror('dr', east)
+        sites.wait_equal(east, west, 'dr-t')
+        assert "a mirror's copy are not kept" in west.admin('topics', 'delete', 'dr-t', '--dry-run').stderr
+        if past == 'migration':
+            west.promote('dr', '--force')
+        else:
+            west.admin('mirror', 'reverse', 'dr')
+            east.admin('mirror', 'reverse', 'dr')
+        writer = west if past == 'migration' else east
+        writer.write('dr-t', b'own')
+        assert 'This can be undone' in writer.admin('topics', 'delete', 'dr-t', '--dry-run').stderr
+        writer.admin('topics', 'delete', 'dr-t', '--yes')
+        assert 'It has a new id' in writer.admin('undo', entry_that(writer[1], 'dr-t was deleted')['id']).stdout
+        writer.write('dr-t', b'later')
+        assert writer.values('dr-t') == ['copied', 'own', 'later']

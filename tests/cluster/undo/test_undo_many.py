@@ -70,6 +70,31 @@ def test_a_trim_that_joined_an_older_entry_is_found_by_its_own_time(cluster):
     assert offsets_in(brokers, f'{TOPIC}-undone-{entry}') == [0, 1, 2]
 
 
+def test_routine_trims_that_began_earlier_are_named_as_skipped(cluster):
+    brokers = start(cluster, configs=EACH_BATCH)
+    write(brokers, 8)
+    for offset in range(1, 6):
+        trim(brokers, offset)
+    brokers.create_topic('drafts', [[11]])
+    since = f'@{int(time.time() * 1000) + 1}'
+    trim(brokers, 8)
+    admin(brokers, 'topics', 'delete', 'drafts', '--yes')
+    assert undo_all(brokers, '--since', since) == ['skipped', 'undone']
+
+
+def test_the_timeline_counts_a_trim_that_several_leaders_report(cluster):
+    brokers = start(cluster, 2, partitions=2)
+    for partition in 0, 1:
+        brokers.produce(TOPIC, wire.batch([b'0', b'1']), partition)
+    admin(brokers, 'topics', 'trim', TOPIC, '--all-partitions', '--before', '2', '--yes')
+
+    def told():
+        return [row['what'] for row in json.loads(admin(brokers, 'history', '--since', '1h', '-o', 'json').stdout) if row['kind'] == 'records']
+    kraft.wait_for('both reports', lambda: told() == [f'{TOPIC} was trimmed by 4 offsets in 2 partitions'])
+    admin(brokers, 'accept', entry_of(brokers, TOPIC)['id'], '--yes')
+    assert told() == [f'{TOPIC} was trimmed']
+
+
 def test_a_name_is_used_again_at_once_and_each_of_its_topics_is_kept(cluster):
     brokers = start(cluster)
     with wire.Client(brokers[11].port) as client:

@@ -18,6 +18,7 @@
 #include "tools/kraft-admin/session/releases.h"
 #include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/topics/configs.h"
+#include "tools/kraft-admin/storage/kept_records.h"
 
 #define DRAIN_BROKERS_MAX 1000 // in one command
 #define DISPLACED_MIN 2        // leaderships that a broker must lack for a hint,
@@ -383,7 +384,10 @@ static int drain(struct admin *a)
         return status;
     goal.name =
         arena_printf(&a->arena, "drain broker %s", admin_numbers(a, goal.drain.ids, goal.drain.count));
-    return moves_run(a, &goal);
+    struct kept_records kept = {.step = KEPT_BEFORE_DRAIN, .brokers = goal.drain};
+    kept_records_find(a, &kept);
+    goal.keeps_last_copy = kept.last_copies > 0;
+    return kept_records_conclude_drain(a, &kept, moves_run(a, &goal));
 }
 
 static int preview_undrain(struct admin *a, struct broker_list brokers)

@@ -10,6 +10,7 @@
 #include "tools/kraft-admin/session/releases.h"
 #include "tools/kraft-admin/brokers/brokers.h"
 #include "tools/kraft-admin/controllers/quorum.h"
+#include "tools/kraft-admin/storage/kept_records.h"
 
 #define LEADER_TIMEOUT_MS 1000 // the rest of the answer needs no quorum, and must not wait for one
 
@@ -82,6 +83,18 @@ static int preview_unregister(struct admin *a, broker_id id)
     return dry_run_would(a, "unregister broker %d", id);
 }
 
+static int check_kept_records(struct admin *a, broker_id id)
+{
+    struct kept_records kept = {.step = KEPT_BEFORE_UNREGISTRATION, .brokers = broker_list_of(&id, 1)};
+    kept_records_find(a, &kept);
+    int status = kept_records_report(a, &kept,
+                                     args_flag(&a->args, "force")
+                                         ? NULL
+                                         : "; the undo needs the broker to run. If it is lost, add --force");
+    kept_records_fini(&kept);
+    return status;
+}
+
 static int unregister(struct admin *a)
 {
     struct kp_unregister_broker_request q;
@@ -92,6 +105,8 @@ static int unregister(struct admin *a)
         return ADMIN_USAGE;
     if (!args_number(&a->args, "broker", 0, INT32_MAX, -1, &id))
         return admin_usage(a, "%s", a->args.error);
+    if (check_kept_records(a, (broker_id)id) != ADMIN_OK)
+        return ADMIN_REFUSED;
     if (admin_is_dry(a))
         return preview_unregister(a, (broker_id)id);
     kp_unregister_broker_request_init(&q);
@@ -114,6 +129,7 @@ static const struct args_option cluster_options[] = {
 };
 static const struct args_option unregister_options[] = {
     {"broker", "ID", "a broker that has stopped for good (required)"},
+    {"force", NULL, "also if it has the last copy of records that are kept for an undo"},
     {0},
 };
 

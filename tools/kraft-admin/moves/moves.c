@@ -132,7 +132,7 @@ static int verify(struct admin *a, const struct move_goal *goal)
         broker_id id = goal->drain.ids[i];
         printf("Broker %d holds no replicas.\n", id);
         const struct inventory_broker *b = inventory_broker(&inv, id);
-        if (b)
+        if (b && !goal->keeps_last_copy)
             printf("To remove it, %srun: kraft-admin brokers unregister --broker %d\n",
                    b->info.fenced ? "" : "stop it and ", id);
     }

@@ -8,6 +8,7 @@
 #include "tools/kraft-admin/session/dry_run.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/storage/disk_moves.h"
+#include "tools/kraft-admin/storage/kept_records.h"
 #include "tools/kraft-admin/session/inventory.h"
 
 #define CORDON_KEY "cordoned.log.dirs"
@@ -157,14 +158,18 @@ static int drain(struct admin *a)
     if (status != ADMIN_OK || (status = plan(a, &d, path, &source)) != ADMIN_OK)
         return status;
     warn_of_metadata(a, &d, source);
+    struct kept_records kept = {
+        .step = KEPT_BEFORE_DRAIN, .brokers = broker_list_of(&broker, 1), .directory = source->path};
+    kept_records_find(a, &kept);
     if (!source->cordoned && !args_flag(&a->args, "dry-run")) {
         status = cordon(a, &d, source);
         status = status ? status : disks_read(a, broker, &d); // replicas may have arrived meanwhile
         status = status ? status : plan(a, &d, path, &source);
     }
     status = status ? status : disks_run(a, &d);
-    bool waited = args_flag(&a->args, "wait") && !args_flag(&a->args, "dry-run");
-    return status == ADMIN_OK && waited ? check_empty(a, broker, path) : status;
+    if (status == ADMIN_OK && args_flag(&a->args, "wait") && !admin_is_dry(a))
+        status = check_empty(a, broker, path);
+    return kept_records_conclude_drain(a, &kept, status);
 }
 
 static int undrain(struct admin *a)

@@ -57,6 +57,8 @@ int event_undo_begin(struct admin *a, struct event_undo *u); // tries it first
 int event_undo_wait(struct admin *a, struct event_undo *u, int64_t limit_ms);
 // Fails for each that has replaced a namesake which got records at the last moment.
 int event_undos_check_namesakes(struct admin *a, struct event_undo *const *all, size_t count);
+// Warns of each drained log directory that has replicas of their topics.
+void event_undos_name_drained_dirs(struct admin *a, struct event_undo *const *all, size_t count);
 bool entry_is_in_state(const struct entry *e, enum event_state state);
 
 // ---- the commands

@@ -29,8 +29,11 @@ static int undo_event(struct admin *a, const struct entry *e)
                          json_pack("{s:s, s:b, s:o, s:o}", "id", e->id, "dry_run", dry_run, "topic",
                                    admin_text(u.topic), "outcome", admin_text(u.outcome)),
                          entry_is_in_state(e, EVENT_UNDONE) ? &repeated : &view);
-    return status != ADMIN_OK || dry_run ? status
-                                         : event_undos_check_namesakes(a, &(struct event_undo *){&u}, 1);
+    if (status != ADMIN_OK || dry_run)
+        return status;
+    struct event_undo *undone = &u;
+    event_undos_name_drained_dirs(a, &undone, 1);
+    return event_undos_check_namesakes(a, &undone, 1);
 }
 
 static int count_given(struct admin *a, const char *option)

@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 // Has the cluster undo a stored event, and waits for that.
+#include "core/base/shell_word.h"
+#include "core/base/unit_text.h"
 #include "core/controller/undo/controller_history.h"
 #include "core/controller/undo/history.h"
 #include "core/protocol/gen/alter_history_request.h"
 #include "core/protocol/gen/alter_history_response.h"
 #include "core/protocol/gen/describe_history_request.h"
+#include "core/protocol/gen/describe_log_dirs_request.h"
 #include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/topics/topics.h"
 #include "tools/kraft-admin/undo/history.h"
+#include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/session/waiting.h"
 
@@ -244,4 +248,41 @@ int event_undos_check_namesakes(struct admin *a, struct event_undo *const *all, 
             a, "warning: not all brokers tell whether a replaced topic got records at the last moment; if it "
                "did, its entry in 'kraft-admin history' has them");
     return status;
+}
+
+static int64_t count_replicas(const struct kp_describe_log_dirs_response_describe_log_dirs_result *dir,
+                              struct event_undo *const *all, size_t count)
+{
+    int64_t replicas = 0;
+    for (int32_t i = 0; dir->is_cordoned && i < dir->topics_count; i++)
+        for (size_t k = 0; k < count; k++)
+            replicas += slice_equal(dir->topics[i].name, all[k]->topic) ? dir->topics[i].partitions_count : 0;
+    return replicas;
+}
+
+// A user who may not describe the cluster is told nothing.
+void event_undos_name_drained_dirs(struct admin *a, struct event_undo *const *all, size_t count)
+{
+    const struct kp_describe_log_dirs_request q = {.topics_count = -1};
+    bool has_topic = false;
+    for (size_t i = 0; i < count; i++)
+        has_topic |= all[i]->topic.len > 0;
+    if (!has_topic || kclient_refresh(a->client, &a->err) != 0)
+        return;
+    for (const struct kclient_node_call *call = admin_ask_all(a, KP_API_DESCRIBE_LOG_DIRS, &q); call;
+         call = call->next) {
+        struct kp_describe_log_dirs_response r;
+        if (admin_answer(a, call, &r) != 0)
+            continue;
+        for (int32_t i = 0; i < r.results_count; i++) {
+            int64_t replicas = count_replicas(&r.results[i], all, count);
+            const char *path = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(r.results[i].log_dir));
+            if (replicas > 0)
+                (void)admin_refused(
+                    a,
+                    "warning: the undo has put %s into the drained directory %s of broker %d. Remove "
+                    "that disk only after: kraft-admin log-dirs drain %d %s --wait",
+                    units_count(replicas, "replica").text, path, call->node, call->node, SHELL_WORD(path));
+        }
+    }
 }

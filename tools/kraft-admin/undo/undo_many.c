@@ -36,6 +36,22 @@ static bool is_of_type(const struct entry *e, enum event_type type)
 
 // ---- choosing
 
+// Routine trims go on without a record of each, so any time after the entry's first may have had one.
+static time_ms last_time_of(const struct entry *e)
+{
+    if (e->event && e->event->is_routine && entry_is_in_state(e, EVENT_KEPT))
+        return INT64_MAX;
+    return e->event && e->event->joined_ms > e->time ? e->event->joined_ms : e->time;
+}
+
+static bool has_removed_something(const struct entry *e)
+{
+    bool has_loss = false;
+    for (int32_t i = 0; i < e->parts_count; i++)
+        has_loss |= entry_part_has_loss(&e->parts[i]);
+    return e->event || has_loss || entry_can_be_undone(e);
+}
+
 static int choose_by_time(struct admin *a, const struct history *h, bool *chosen)
 {
     const char *until = args_value(&a->args, "until");
@@ -45,8 +61,7 @@ static int choose_by_time(struct admin *a, const struct history *h, bool *chosen
         return admin_usage(a, "--since and --until take " TIME_TEXT_EXAMPLES);
     for (int32_t i = 0; i < h->count; i++) {
         const struct entry *e = &h->entries[i];
-        time_ms last = e->event && e->event->joined_ms > e->time ? e->event->joined_ms : e->time;
-        chosen[i] = last >= since_ms && e->time < until_ms && (e->event || entry_can_be_undone(e));
+        chosen[i] = last_time_of(e) >= since_ms && e->time < until_ms && has_removed_something(e);
     }
     return ADMIN_OK;
 }
@@ -83,12 +98,14 @@ static int choose(struct admin *a, struct plan *p)
             continue;
         struct step *s = &p->steps[p->count++];
         s->undo.entry = e;
-        if (!e->event)
+        if (!e->event && !entry_can_be_undone(e))
+            skip(s, "skipped: no broker has its records");
+        else if (!e->event)
             skip(s, "skipped: it sends records again, so undo it alone");
         else if (p->is_by_time && entry_is_in_state(e, EVENT_UNDONE))
             skip(s, "skipped: it was undone earlier");
         else if (p->is_by_time && e->event->is_routine)
-            skip(s, "skipped: routine trims are undone only by their ID");
+            skip(s, "skipped: routine trims are undone only by their ID, with any mistake among them");
     }
     if (status == ADMIN_OK && p->count == 0)
         return admin_refused(a, "the history has no entry of that time; 'kraft-admin history' lists them");
@@ -234,6 +251,7 @@ static int run(struct admin *a, struct plan *p)
     for (struct step *s = p->steps; s < p->steps + p->count; s++)
         if (s->state == STEP_UNDONE)
             undone[count++] = &s->undo;
+    event_undos_name_drained_dirs(a, undone, count);
     return event_undos_check_namesakes(a, undone, count);
 }
 
@@ -292,6 +310,6 @@ int history_undo_many(struct admin *a)
         return admin_refused(a, "%zu of %zu entries %s undone", failed, wanted,
                              dry_run ? "would not be" : "are not");
     if (wanted == 0 && !has_earlier_undo(&p))
-        return admin_refused(a, "nothing was undone: each entry of that time is undone only by its ID");
+        return admin_refused(a, "nothing was undone: each entry of that time is skipped");
     return status;
 }

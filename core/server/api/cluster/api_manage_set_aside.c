@@ -13,6 +13,7 @@
 #include "core/server/partition/partition_query.h"
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_manager.h"
+#include "core/server/replicas/undo/kept_copies.h"
 #include "core/server/replicas/undo/replica_kept.h"
 #include "storage/format/known_dirs.h"
 #include "storage/aside/log_aside_fetch.h"
@@ -168,10 +169,10 @@ static void add_kept(struct aside_op *op)
     size_t count = 0;
     struct kept_size *sizes = replica_kept_sizes(op->broker->replicas, &count, &op->out.kept_up_to);
     op->out.kept = arena_zalloc(&op->rq->arena, (count + 1) * sizeof *op->out.kept);
-    op->out.kept_count = (int32_t)count;
     for (size_t i = 0; i < count; i++) {
-        op->out.kept[i].id = sizes[i].event;
-        op->out.kept[i].bytes = (int64_t)sizes[i].bytes;
+        op->out.kept_count += i == 0 || sizes[i].event != sizes[i - 1].event;
+        op->out.kept[op->out.kept_count - 1].id = sizes[i].event;
+        op->out.kept[op->out.kept_count - 1].bytes += (int64_t)sizes[i].bytes;
     }
     mem_free(sizes);
 }
@@ -218,6 +219,14 @@ static void list_segments(struct node_job *j)
             add_segments(op, dir, topic_name(t), i);
         partition_unref(p);
     }
+    image_unref(image);
+}
+
+static void list_copies(struct node_job *j)
+{
+    struct aside_op *op = LIST_ENTRY(j, struct aside_op, job);
+    const struct image *image = broker_image(op->broker);
+    kept_copies_list(op->broker->replicas, image, &op->rq->arena, &op->out);
     image_unref(image);
 }
 
@@ -313,6 +322,9 @@ void api_manage_set_aside(struct request *rq)
         return;
     }
     (void)request_keep_context(rq); // for the audit lines
-    op->job.work = in->segments_of.len > 0 ? list_segments : work;
-    node_pool_run(in->segments_of.len > 0 ? op->broker->pool_stats : pool_of(op->broker), &op->job);
+    if (in->segments_of.len > 0)
+        op->job.work = list_segments;
+    else if (in->with_copies)
+        op->job.work = list_copies;
+    node_pool_run(op->job.work == work ? pool_of(op->broker) : op->broker->pool_stats, &op->job);
 }

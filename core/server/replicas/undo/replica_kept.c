@@ -160,10 +160,9 @@ static void publish_sizes(struct review *r)
 {
     struct strbuf sizes = {0};
     for (const struct kept_dir *d = r->k->dirs; d < r->k->dirs + r->m->dirs_count; d++) {
-        for (size_t i = 0; i < d->logs.count;) {
-            struct kept_size size = {d->logs.items[i].event, 0};
-            while (i < d->logs.count && d->logs.items[i].event == size.event)
-                size.bytes += d->logs.items[i++].bytes;
+        for (size_t i = 0; i < d->logs.count; i++) {
+            const struct kept_log *log = &d->logs.items[i];
+            struct kept_size size = {log->event, log->partition, (unsigned)(d - r->k->dirs), log->bytes};
             strbuf_add(&sizes, &size, sizeof size);
         }
     }

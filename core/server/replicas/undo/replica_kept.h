@@ -36,10 +36,12 @@ bool replica_kept_has_evicted(struct replica_manager *m); // since the start
 uint64_t replica_kept_process(struct replica_manager *m); // the `process` of kept_log.h
 struct kept_size {
     log_offset event;
+    partition_id partition;
+    unsigned dir; // index in log.dirs
     uint64_t bytes;
 };
-// What is kept, in a row for each event and directory. Free it with mem_free. No log of an event up to
-// *up_to is still on its way, or in a directory that is offline.
+// What is kept, in a row for each log, by directory and event. Free it with mem_free. No log of an event up
+// to *up_to is still on its way, or in a directory that is offline.
 struct kept_size *replica_kept_sizes(struct replica_manager *m, size_t *count, log_offset *up_to);
 // Notes where this node's own copy of the metadata log ended at the start.
 void replica_kept_set_stored_end(struct replica_manager *m, log_offset end);

@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Drains and unregistrations count what is kept for an undo, and an undo leaves nothing on a drained disk."""
+from pathlib import Path
+
+import kraft
+import pytest
+import replicated
+import wire
+from test_undo_deletion import delete
+from test_undo_offsets import SETTINGS, TOPIC, admin, entry_of
+from test_undo_removal import offsets_in, trim, write
+
+
+def refusal(brokers, *args):
+    done = admin(brokers, *args, check=False)
+    assert done.returncode == 1, done
+    return done.stdout + done.stderr
+
+
+def wait_for_sizes(brokers):
+    kraft.wait_for('the kept logs', lambda: entry_of(brokers, TOPIC)['bytes'])
+
+
+def on_old_disk(cluster):
+    """One broker with three records in a topic on the first of its two disks."""
+    old, new = (Path(cluster.root, name) for name in ('old', 'new'))
+    settings = {'log.dirs': f'{old},{new}', 'metadata.log.dir': Path(cluster.root, 'metadata')}
+    brokers = replicated.Brokers([cluster.single(extra=replicated.SETTINGS | SETTINGS | settings)])
+    brokers.create_topic(TOPIC, [[1]])
+    write(brokers, 3)
+    assert (old / f'{TOPIC}-0').exists()
+    return brokers, old, new
+
+
+def test_a_disk_with_a_deleted_topic_is_drained_only_after_the_undo_which_moves_on_by_itself(cluster):
+    brokers, old, new = on_old_disk(cluster)
+    entry = delete(brokers)
+    wait_for_sizes(brokers)
+    drain = 'log-dirs', 'drain', '1', str(old), '--wait'
+    last_copy = f'{old} of broker 1 has the last copy of records of entry {entry}'
+    assert last_copy in admin(brokers, *drain, '--dry-run').stderr
+    assert 'last copy' not in admin(brokers, 'log-dirs', 'drain', '1', str(new), '--dry-run').stderr
+    assert last_copy in refusal(brokers, *drain)
+    admin(brokers, 'undo', entry)
+    kraft.wait_for('the move', lambda: (new / f'{TOPIC}-0').exists() and not (old / f'{TOPIC}-0').exists())
+    assert offsets_in(brokers, TOPIC) == [0, 1, 2]
+    admin(brokers, *drain)
+
+
+def test_an_undo_names_the_drained_disk_that_its_replica_cannot_leave(cluster):
+    brokers, old, _ = on_old_disk(cluster)
+    entry = delete(brokers)
+    admin(brokers, 'configs', 'alter', '--broker', '1', '--set', 'cordoned.log.dirs=*')
+    assert f'has put 1 replica into the drained directory {old} of broker 1' in admin(brokers, 'undo', entry).stderr
+
+
+def test_trimmed_records_in_a_live_segment_hold_a_disk_until_they_are_accepted(cluster):
+    brokers, old, _ = on_old_disk(cluster)
+    trim(brokers, 2)
+    entry = entry_of(brokers, TOPIC)['id']
+    drain = 'log-dirs', 'drain', '1', str(old), '--wait'
+    assert f'has the last copy of records of entry {entry}' in refusal(brokers, *drain)
+    admin(brokers, 'accept', entry, '--yes')
+    admin(brokers, *drain)
+
+
+def test_routine_trims_and_empty_topics_hold_no_disk(cluster):
+    brokers, old, _ = on_old_disk(cluster)
+    write(brokers, 3)
+    for offset in range(1, 6):
+        trim(brokers, offset)
+    for name in 'empty', 'unused':
+        brokers.create_topic(name, [[1]])
+        delete(brokers, name)
+    kraft.wait_for('the sizes', lambda: entry_of(brokers, 'unused')['bytes'] == 0)
+    assert 'last copy' not in admin(brokers, 'log-dirs', 'drain', '1', str(old), '--wait').stderr
+
+
+def test_the_last_of_two_holders_is_neither_drained_nor_unregistered_unawares(cluster):
+    brokers = replicated.start(cluster, 3, extra=SETTINGS)
+    brokers.create_topic(TOPIC, [[12, 13]])
+    brokers.produce(TOPIC, wire.batch())
+    entry = delete(brokers)
+    wait_for_sizes(brokers)
+    first = admin(brokers, 'brokers', 'drain', '12', '--wait')
+    assert 'broker 12 keeps' in first.stderr and 'last copy' not in first.stderr
+    second = refusal(brokers, 'brokers', 'drain', '13', '--wait')
+    assert f'broker 13 has the last copy of records of entry {entry}' in second and 'To remove it' not in second
+    brokers[13].stop()
+    for options in (), ('--dry-run',):
+        assert '--force' in refusal(brokers, 'brokers', 'unregister', '13', *options)
+    kraft.wait_for('its removal', lambda: admin(brokers, 'brokers', 'unregister', '13', '--force', check=False).returncode == 0, step=0.2)
+
+
+def test_an_undo_names_the_drained_broker_that_nobody_can_relieve(cluster):
+    brokers = replicated.start(cluster, 2, extra=SETTINGS)
+    brokers.create_topic(TOPIC, [[11, 12]])
+    entry = delete(brokers)
+    admin(brokers, 'brokers', 'drain', '12', '--wait')
+    assert 'The drained broker 12 gets replicas' in admin(brokers, 'undo', entry).stdout
+
+
+@pytest.mark.slow
+def test_a_replica_that_was_copied_after_a_trim_is_no_copy_of_its_records(cluster):
+    brokers = replicated.start(cluster, 4, extra=SETTINGS)
+    brokers.create_topic(TOPIC, [[11, 12]])
+    write(brokers, 3)
+    trim(brokers, 2)
+    assert 'last copy' not in admin(brokers, 'brokers', 'drain', '11', '--wait').stderr
+    assert 'broker 12 has the last copy' in admin(brokers, 'brokers', 'drain', '12', '--dry-run').stderr
