@@ -20,25 +20,12 @@
 #include "storage/log/log_damage.h"
 
 struct cut_batches {
-    bool is_internal; // in: their topic
+    struct partition *partition;
+    bool is_internal; // its topic
     uint64_t bytes;   // of the intact ones
     log_offset from, to;
     leader_epoch first_epoch, last_epoch;
 };
-
-// ERR_RANGE: this batch may have been acknowledged.
-static int add_batch(void *data, struct slice batch)
-{
-    struct cut_batches *c = data;
-    if (c->bytes == 0) {
-        c->from = batch_base_offset(batch.data);
-        c->first_epoch = batch_leader_epoch(batch.data);
-    }
-    c->bytes += batch.len;
-    c->to = batch_next_offset(batch.data);
-    c->last_epoch = batch_leader_epoch(batch.data);
-    return c->is_internal || batch_producer_id(batch.data) >= 0 ? 0 : ERR_RANGE;
-}
 
 static bool has_loss_or_restore(const struct image *image, const struct partition *p)
 {
@@ -68,19 +55,35 @@ static bool log_lacks_locked(struct partition *p, const struct cut_batches *c)
            (!plog_end_of_epoch(p->log, c->first_epoch, &found, &end) || end <= c->from);
 }
 
+// A file can hold a whole log and stay for good, and each listing of the history asks about it. To read all
+// of it each time would keep the disk busy, so ERR_RANGE ends the walk at the first batch that is in doubt.
+static int add_batch(void *data, struct slice batch)
+{
+    struct cut_batches *c = data;
+    struct partition *p = c->partition;
+    if (!c->is_internal && batch_producer_id(batch.data) < 0)
+        return ERR_RANGE;
+    if (c->bytes == 0) {
+        c->from = batch_base_offset(batch.data);
+        c->first_epoch = batch_leader_epoch(batch.data);
+    }
+    c->bytes += batch.len;
+    c->to = batch_next_offset(batch.data);
+    c->last_epoch = batch_leader_epoch(batch.data);
+    if (partition_needs_load(p))
+        (void)partition_load(p);
+    mutex_lock(&p->lock);
+    bool is_proven = has_all_committed_locked(p, c) && log_lacks_locked(p, c);
+    mutex_unlock(&p->lock);
+    return is_proven ? 0 : ERR_RANGE;
+}
+
 bool replica_never_acknowledged(struct partition *p, const struct image *image, struct log_dir *dir,
                                 const struct aside_item *cutoff)
 {
     const struct image_topic *t = image_topic(image, p->topic_id);
     if (cutoff->reason != ASIDE_UNCONFIRMED || !t || has_loss_or_restore(image, p))
         return false;
-    struct cut_batches c = {.is_internal = topic_name_is_internal(topic_name(t))};
-    if (log_aside_each_batch(dir, cutoff, add_batch, &c) != 0 || c.bytes == 0 || c.bytes != cutoff->bytes)
-        return false;
-    if (partition_needs_load(p))
-        (void)partition_load(p);
-    mutex_lock(&p->lock);
-    bool is_proven = has_all_committed_locked(p, &c) && log_lacks_locked(p, &c);
-    mutex_unlock(&p->lock);
-    return is_proven;
+    struct cut_batches c = {.partition = p, .is_internal = topic_name_is_internal(topic_name(t))};
+    return log_aside_each_batch(dir, cutoff, add_batch, &c) == 0 && c.bytes > 0 && c.bytes == cutoff->bytes;
 }

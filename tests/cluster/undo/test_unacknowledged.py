@@ -92,6 +92,23 @@ def test_a_file_from_before_an_unclean_election_stays_even_after_its_loss_was_co
     assert [entry['undo'] for entry in history(brokers[11])] == ['until accepted']
 
 
+def test_a_large_file_that_stays_is_not_read_whole_for_each_listing(cluster):
+    node = cluster.single()
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('t', [[1]])
+    brokers.produce('t', wire.batch([b'common']))
+    batch = wire.batch([bytes(32768)], producer=(7, 0, 0))
+    content = b''.join(offset.to_bytes(8) + batch[8:] for offset in range(1024))
+    pathlib.Path(node.data, 't-0', f'{0:020}.unconfirmed-1.cutoff').write_bytes(content)
+
+    def bytes_read():
+        return int(pathlib.Path(f'/proc/{node.process.pid}/io').read_text().split()[1])
+
+    before = bytes_read()
+    assert 'unconfirmed' in kraft.admin(node.address, 'log-dirs', '--output', 'json').stdout
+    assert bytes_read() - before < len(content) / 2
+
+
 @pytest.mark.parametrize(('is_damaged', 'kept'), [(False, []), (True, ['t-0'])], ids=['intact', 'damaged'])
 def test_a_leader_that_has_stopped_in_order_knows_that_its_tail_was_not_acknowledged(cluster, is_damaged, kept):
     """It stops before its successor can tell it where to cut."""
