@@ -13,7 +13,7 @@
 
 #define FOOTPRINT_ENTRY_BYTES 128 // of an allocation with its slot in a table
 #define FOOTPRINT_GROUP_BYTES 1200
-#define FOOTPRINT_OFFSET_BYTES 96
+#define FOOTPRINT_OFFSET_BYTES 128
 #define FOOTPRINT_PARTITION_BYTES 160       // of a consumer group: in a target, an assignment and the owners
 #define FOOTPRINT_SHARE_PARTITION_BYTES 192 // of a share group: its state, in a target and an assignment
 #define FOOTPRINT_TASK_BYTES 256            // of a streams group: like a partition, with a second claim

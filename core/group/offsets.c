@@ -10,6 +10,8 @@
 #define RECORD_VERSION_WITH_EXPIRY 1 // the only one that has the field
 #define PENDING_BYTES 512            // of an open transaction with its tables, without offsets
 
+_Static_assert(sizeof(struct committed_offset) <= FOOTPRINT_OFFSET_BYTES, "the budget covers a whole offset");
+
 static struct pending_offsets *pending_at(struct list_node *of_group)
 {
     return LIST_ENTRY(of_group, struct pending_offsets, of_group);
