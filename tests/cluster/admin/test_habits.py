@@ -262,7 +262,7 @@ def test_a_narrow_table_has_whole_names_and_keeps_addresses_and_states(scene, co
 
     assert LONG in words('topics list')
     scene.run(f'produce {LONG} --client-id ' + 'é' * 60, text='x')
-    assert 'é' * 60 in words(f'clients list {LONG}')
+    assert {'é' * 60, 'HOST'} <= words(f'clients list {LONG}') and 'HOST' in words('clients list')
     assert {'down', *(row['address'] for row in scene.json('brokers list'))} <= words('brokers list')
     assert {'idle', 'Empty', 'LAG', 'TIME', 'OUTLOOK'} <= words('groups list')
     assert {'STATE', 'LEADER', 'SYNC'} <= words('topics describe small')

@@ -48,7 +48,7 @@ static const struct view share_view = {.line = HEADLINE,
                                                    {"REDELIVERED", "{redelivered|-}"},
                                                    {"OLDEST", "{oldest_offset|-}"},
                                                    {"CLIENT", "{client_id|-}"},
-                                                   {"HOST", "{host|-}"},
+                                                   {TABLE_VITAL "HOST", "{host|-}"},
                                                    {"MEMBER", "{member_id|-}"},
                                                    {"READ/S", "{read_rate|-}"},
                                                    {"WRITTEN/S", "{write_rate|-}"}}};
@@ -175,7 +175,7 @@ static void print_causes(json_t *group, FILE *out)
         .columns = {{"AGO", "{age}"},
                     {TABLE_MINOR "GENERATION", "{generation}"},
                     {"CLIENT", "{client_id|-}"},
-                    {"HOST", "{host|-}"},
+                    {TABLE_VITAL "HOST", "{host|-}"},
                     {TABLE_VITAL "REASON", "{reason}"}}};
     if (*field_text(group, "outlook") && field_number(group, "lag") > 0)
         view_print(field_number(group, "catch_up_ms") > 0 ? &estimate : &outlook, group, out);
