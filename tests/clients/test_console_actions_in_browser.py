@@ -201,7 +201,10 @@ def test_groups_clients_and_brokers(cluster, background):
         page.visit('groups')
         until('the group', lambda: page.texts('#table-groups a'))
         page.click('#table-groups a')
+        page.devtools('Emulation.setTimezoneOverride', timezoneId='Asia/Kolkata')
         page.open('Reset offsets')
+        page.enter('[name=to]', 'time')
+        until('the zone', lambda: 'Time (+05:30)' in page.texts('dialog label > span'))
         for target in ('time', 'latest', 'offset', 'earliest'):
             page.enter('[name=to]', target)
             until('the preview', page.can_submit)

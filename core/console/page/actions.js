@@ -221,7 +221,7 @@ const RESET_TARGETS = [['earliest', 'The start'], ['latest', 'The end'], ['time'
 async function resetGroup(group) {
   const {share, active, positions} = await describeGroup(group), {rows: all} = await get('topics', {limit: LIST_ROWS_MAX});
   const topics = new Set([...positions, ...all].map(row => row.topic).filter(topic => !INTERNAL_TOPICS.includes(topic)));
-  const time = labelled('Local time', textInput('time', {type: 'datetime-local', step: 1, value: localTime(Date.now() - 36e5).slice(0, 16)}));
+  const time = labelled('Time', textInput('time', {type: 'datetime-local', step: 1, value: localTime(Date.now() - 36e5).slice(0, 16)}));
   const amount = labelled('Number', textInput('amount', {type: 'number', value: 0}));
   return new ActionDialog({
     title: 'Reset offsets', verb: 'Reset', danger: true, preview: resetPreview,
@@ -232,6 +232,7 @@ async function resetGroup(group) {
       time.hidden = to !== 'time';
       amount.hidden = to !== 'offset' && to !== 'shift';
       const at = !time.hidden ? new Date(fields.time.value).getTime() : amount.hidden ? undefined : wholeNumber(fields.amount, 'The number', to === 'shift' ? -Infinity : 0) ?? NaN;
+      time.firstChild.textContent = `Time (${zoneAt(to === 'time' && at || Date.now())})`;
       if (Number.isNaN(at) || (to === 'time' && at < 0)) throw new Incomplete(to === 'time' ? 'Enter a time.' : 'Enter a number.');
       const target = to === 'time' ? option('to-datetime', new Date(at).toISOString()) : to === 'shift' ? option('shift-by', at) : [`--to-${to}`, at];
       return {
