@@ -184,6 +184,8 @@ static size_t header_cb(char *text, size_t size, size_t count, void *data)
     keep_header(line, "x-amz-bucket-region:", r->bucket_region);
     keep_header(line, "date:", r->date);
     keep_header(line, "x-amz-server-side-encryption:", r->encryption);
+    keep_header(line, "x-amz-delete-marker:", r->delete_marker);
+    keep_header(line, "x-amz-object-lock-retain-until-date:", r->retain_until);
     return line.len;
 }
 

@@ -43,6 +43,7 @@ struct http_response {
     // Headers that the S3 client needs; empty if they are missing.
     char content_range[HTTP_HEADER_BYTES], etag[HTTP_HEADER_BYTES], bucket_region[HTTP_HEADER_BYTES];
     char date[HTTP_HEADER_BYTES], encryption[HTTP_HEADER_BYTES];
+    char delete_marker[HTTP_HEADER_BYTES], retain_until[HTTP_HEADER_BYTES];
 };
 
 int http_session_open(struct http_session **out, struct errmsg *msg); // ERR_UNSUPPORTED: no libcurl

@@ -29,6 +29,7 @@ struct credentials_cache {
     struct mutex lock;          // guards the rest
     struct credentials current; // none while its access key is empty
     struct errmsg why;          // the last refresh failed
+    int err;                    // of the last refresh
     mono_us refresh_at;
     mono_us rejected_at; // when a rejection last caused a refresh; 0: never
     bool refreshing;     // some thread is at it
@@ -221,6 +222,7 @@ static int refresh(struct credentials_cache *cache, struct http_cancel cancel, s
     if (err == 0)
         cache->current = *scratch;
     cache->why = why;
+    cache->err = err;
     cache->refresh_at = http_clock() + (err == 0 ? fresh_for_us(scratch) : RETRY_US);
     return 0;
 }
@@ -230,11 +232,16 @@ static bool is_current(const struct credentials *c)
     return c->access_key[0] && (c->expires == 0 || c->expires > wall_clock());
 }
 
+static int error_of_lack(const struct credentials_cache *cache)
+{
+    return cache->err == ERR_AGAIN ? ERR_AGAIN : ERR_LOGIN;
+}
+
 static int explain_lack(const struct credentials_cache *cache, struct errmsg *msg)
 {
     const char *why = cache->why.text;
     if (cache->source != SOURCE_PROFILE)
-        return err_set(msg, ERR_LOGIN, "no credentials from %s: %s", cache->description.data, why);
+        return err_set(msg, error_of_lack(cache), "no credentials from %s: %s", cache->description.data, why);
     return err_set(msg, ERR_LOGIN,
                    "no credentials: set rsm.config.storage.aws.access.key.id, AWS_ACCESS_KEY_ID or "
                    "kraft.store.credentials.lookup; %s",
@@ -260,7 +267,7 @@ int credentials_get(struct credentials_cache *cache, struct http_cancel cancel, 
     return err;
 }
 
-void credentials_reject(struct credentials_cache *cache, const struct credentials *used, struct errmsg *msg)
+int credentials_reject(struct credentials_cache *cache, const struct credentials *used, struct errmsg *msg)
 {
     mutex_lock(&cache->lock);
     if (cache->why.text[0])
@@ -271,5 +278,7 @@ void credentials_reject(struct credentials_cache *cache, const struct credential
         cache->rejected_at = now;
         cache->refresh_at = now;
     }
+    int err = error_of_lack(cache);
     mutex_unlock(&cache->lock);
+    return err;
 }

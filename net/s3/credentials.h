@@ -30,13 +30,14 @@ const char *credentials_source(const struct credentials_cache *cache); // for me
 
 // Any thread; may block. If a refresh fails, the old credentials serve. Only S3 decides that they have
 // expired: this machine's clock may be wrong, and AWS extends an instance's credentials while it cannot renew
-// them. ERR_LOGIN, ERR_CANCELED.
+// them. ERR_LOGIN, ERR_CANCELED, or ERR_AGAIN if a lookup has failed in a way that may pass.
 int credentials_get(struct credentials_cache *cache, struct http_cancel cancel, struct credentials *out,
                     struct errmsg *msg);
 // S3 has rejected `used`, so the next call consults the source again. Adds to `msg` why a refresh failed.
-void credentials_reject(struct credentials_cache *cache, const struct credentials *used, struct errmsg *msg);
+// Returns ERR_AGAIN if that failure may pass, and else ERR_LOGIN.
+int credentials_reject(struct credentials_cache *cache, const struct credentials *used, struct errmsg *msg);
 
-// For this folder. Errors are ERR_LOGIN and, from a lookup, ERR_CANCELED.
+// For this folder. Errors are ERR_LOGIN and, from a lookup, ERR_CANCELED and ERR_AGAIN.
 int credentials__set(struct credentials *out, struct slice access_key, struct slice secret_key,
                      struct slice token, struct errmsg *msg);
 int credentials__set_expiry(struct credentials *out, const char *text, struct errmsg *msg); // NULL: none

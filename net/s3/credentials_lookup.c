@@ -25,7 +25,16 @@ static int read_form(const void *body, uint64_t pos, void *buf, size_t len)
     return 0;
 }
 
-// `header` and `form` may be NULL.
+// STS answers with 400 if it is overloaded, or cannot reach the issuer of the token.
+static bool may_pass(long status, const char *code)
+{
+    return status == 408 || status == 429 || status / 100 == 5 ||
+           strcmp(code, "IDPCommunicationError") == 0 ||
+           strncmp(code, "Throttling", strlen("Throttling")) == 0 ||
+           strcmp(code, "RequestLimitExceeded") == 0;
+}
+
+// `header` and `form` may be NULL. ERR_AGAIN: the failure may pass.
 static int ask(struct lookup *l, const char *method, const char *url, const char *header, const char *form)
 {
     uint32_t timeout_ms = l->config->timeout_ms;
@@ -41,11 +50,13 @@ static int ask(struct lookup *l, const char *method, const char *url, const char
                                    .cancel = l->cancel};
     struct http_response response = {.text = &l->text, .bytes_max = RESPONSE_BYTES_MAX};
     int err = http_session_exchange(l->session, &request, &response, l->msg);
+    if (err == ERR_REFUSED || err == ERR_RESOLVE || err == ERR_RESET || err == ERR_TIMEOUT)
+        err = ERR_AGAIN;
     if (err == 0 && response.status != 200) {
         struct xml_error e;
         xml_read_error(strbuf_slice(&l->text), &e);
-        err = err_set(l->msg, ERR_LOGIN, "HTTP %ld%s%s%s%s", response.status, e.code[0] ? " " : "", e.code,
-                      e.message[0] ? ": " : "", e.message);
+        err = err_set(l->msg, may_pass(response.status, e.code) ? ERR_AGAIN : ERR_LOGIN, "HTTP %ld%s%s%s%s",
+                      response.status, e.code[0] ? " " : "", e.code, e.message[0] ? ": " : "", e.message);
     }
     if (err != 0)
         err_prefix(l->msg, "%s", url);
@@ -195,5 +206,5 @@ int credentials__lookup(const struct store_config *config, struct http_cancel ca
     arena_fini(&l.arena);
     strbuf_fini(&l.text);
     http_session_close(l.session);
-    return err == 0 || err == ERR_CANCELED ? err : ERR_LOGIN;
+    return err == 0 || err == ERR_CANCELED || err == ERR_AGAIN ? err : ERR_LOGIN;
 }

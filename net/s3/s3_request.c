@@ -69,6 +69,13 @@ static struct outcome outcome_of_status(long status)
     return (struct outcome){status == 507 ? ERR_NOSPACE : ERR_STATE, ONCE};
 }
 
+// Google and R2 refuse to delete a locked object. AWS and MinIO put a marker in front of it.
+static bool is_lock(const char *code)
+{
+    return strcmp(code, "RetentionPolicyNotMet") == 0 || strcmp(code, "ObjectUnderActiveHold") == 0 ||
+           strcmp(code, "ObjectLockedByBucketPolicy") == 0;
+}
+
 // A missing object counts only if S3 says so. A bare 404 may come from a proxy.
 static struct outcome explain_refusal(const struct s3_request *r, const struct http_response *response,
                                       struct errmsg *msg)
@@ -84,6 +91,12 @@ static struct outcome explain_refusal(const struct s3_request *r, const struct h
             outcome = refusals[i].outcome;
             advice = refusals[i].advice;
         }
+    }
+    if (is_lock(e.code)) {
+        outcome = (struct outcome){ERR_STATE, ONCE};
+        advice = "the bucket's lock holds the object";
+        if (r->call->reply)
+            r->call->reply->is_locked = true;
     }
     const char *region = response->bucket_region[0] ? response->bucket_region : e.region;
     struct strbuf text = {0};
@@ -264,6 +277,14 @@ static bool correct_clock(struct s3_store *s3, const struct http_response *respo
     return true;
 }
 
+static void tell_caller(struct store_reply *reply, const struct http_response *response)
+{
+    time_ms until = response->retain_until[0] ? xml_read_time(response->retain_until) : 0;
+    if (reply)
+        *reply = (struct store_reply){.locked_until = until > 0 ? until : 0,
+                                      .keeps_version = strcmp(response->delete_marker, "true") == 0};
+}
+
 static struct outcome attempt(const struct s3_request *r, struct http_response *response, struct errmsg *msg)
 {
     struct credentials credentials;
@@ -274,13 +295,15 @@ static struct outcome attempt(const struct s3_request *r, struct http_response *
     err = exchange(r, &credentials, clock_offset, response, msg);
     if (err != 0)
         return explain_transfer(r->s3, err, msg);
-    if (response->status / 100 == 2)
+    if (response->status / 100 == 2) {
+        tell_caller(r->call->reply, response);
         return (struct outcome){0, ONCE};
+    }
     struct outcome outcome = explain_refusal(r, response, msg);
     if (correct_clock(r->s3, response, clock_offset))
         outcome.attempts = OFTEN;
     else if (outcome.err == ERR_LOGIN)
-        credentials_reject(r->s3->credentials, &credentials, msg);
+        outcome.err = credentials_reject(r->s3->credentials, &credentials, msg);
     return outcome;
 }
 

@@ -30,10 +30,18 @@
 
 struct object_store;
 
+// What a bucket has said beside the outcome of a call. The caller zeroes it, and a directory leaves it so.
+struct store_reply {
+    time_ms locked_until; // a get: the end of the object's lock; 0 if it has none, or the store does not tell
+    bool is_locked;       // a delete was refused because of a lock, and not for a lack of rights
+    bool keeps_version;   // a delete has only hidden the object, since the bucket is versioned
+};
+
 // Options of one call. NULL stands for all zeros.
 struct store_call {
     const atomic_bool *canceled; // ends the call within 0.1 s once it is true; may be NULL
     uint64_t bytes_per_second;   // paces a put to S3; 0 = no limit
+    struct store_reply *reply;   // may be NULL
 };
 
 // Stores `body` atomically and durably, replacing any object of that key. File ranges of the rope are

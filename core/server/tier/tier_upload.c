@@ -75,7 +75,9 @@ static int upload_one(struct tier_step *step, struct remote_head *next, struct r
     task->copy_at = 0;
     struct remote_entry entry = {.ref = {step->place, tier__next_id(step)},
                                  .uploaded = node_wall(step->tier->broker->node)};
-    struct store_call paced = {&task->canceled, task->copy_rate == INT64_MAX ? 0 : (uint64_t)task->copy_rate};
+    struct store_call paced = {.canceled = &task->canceled,
+                               .bytes_per_second =
+                                   task->copy_rate == INT64_MAX ? 0 : (uint64_t)task->copy_rate};
     if (rc == 0)
         rc = remote_segment_upload(step->store, &x, task->key.index, &entry, &paced, &step->msg);
     if (rc == ERR_CORRUPT)
