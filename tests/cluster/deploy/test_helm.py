@@ -220,9 +220,10 @@ def test_the_backup_job_takes_and_expires_snapshots(cluster, tmp_path):
         variables = {one['name']: one.get('value', '') for one in container['env']} | {
             'PATH': f'{os.path.dirname(kraft.tool("kraft-admin"))}:{os.environ["PATH"]}', 'BROKERS': node.address,
             'KRAFT_HEALTH_PROPERTIES': tmp_path / 'node', 'BACKUP_STORE_CONFIG': backups.in_bucket(store, tmp_path)[2]}
-        for of_tier in {}, {}, {'KAFKA_RSM_CONFIG_STORAGE_S3_REGION': 'elsewhere'}:
+        for of_tier in {}, {'KRAFT_STORE_SSE_KMS_KEY_ID': 'of-the-tier'}, {'KAFKA_RSM_CONFIG_STORAGE_S3_REGION': 'elsewhere'}:
             subprocess.run(command, env=variables | of_tier, check=True)
         assert [key.partition('.')[0] for key in store.keys()] == ['prod/_snapshots/00000002', 'prod/_snapshots/00000003']
+        assert not any('of-the-tier' in headers.values() for _, _, headers in store.requests)
 
 
 def test_a_chart_without_its_script_is_refused(tmp_path):

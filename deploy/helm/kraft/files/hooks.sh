@@ -215,7 +215,9 @@ back_up() {
     log_in
     if [ -n "${BACKUP_STORE_CONFIG:-}" ]; then
         options+=(--store-config "$BACKUP_STORE_CONFIG")
-        unset "${!KAFKA_RSM_@}" "${!KAFKA_CFG_RSM_@}" # those of tiered storage would override the file
+        # The variables of tiered storage would override the file.
+        unset "${!KAFKA_RSM_@}" "${!KAFKA_CFG_RSM_@}" "${!KRAFT_RSM_@}"
+        unset "${!KRAFT_STORE_@}" "${!KAFKA_KRAFT_STORE_@}" "${!KAFKA_CFG_KRAFT_STORE_@}"
     fi
     admin --retry-connect 60 backup create "${options[@]}" || status=$?
     ((BACKUP_KEEP_LAST == 0)) || admin backup expire "${options[@]}" --keep-last "$BACKUP_KEEP_LAST"
