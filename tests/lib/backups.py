@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The commands of kraft-admin backup on one location, and topics to back up."""
 import json
+import os
 import subprocess
 import time
 from pathlib import Path
@@ -46,6 +47,11 @@ class Backup:
 
     def snapshots(self) -> list[str]:
         return [row['snapshot'] for row in self.run('list')]
+
+    def age_files(self) -> None:
+        """Makes those of a directory seven hours older, so that an expiry no longer spares them."""
+        for path in Path(self.location).rglob('*.*'):
+            os.utime(path, (0, path.stat().st_mtime - 7 * 3600))
 
     def files(self) -> dict[Path, bytes]:
         return {path: path.read_bytes() for path in Path(self.location).rglob('*') if path.is_file()}

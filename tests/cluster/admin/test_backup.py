@@ -121,15 +121,15 @@ def test_a_topic_that_was_emptied_leaves_its_backup_whole_and_the_gap_is_told_on
     filled(shared, 'emptied', b'a', b'b')
     backup.create('emptied')
     trim(shared, 'emptied', 2)
-    backup.create('emptied', series=1, records=2, missed=[])
+    backup.create('emptied', series=1, records=0, missed=[])
     shared.write('emptied', b'missed', b'missed')
     trim(shared, 'emptied', 4)
     monitoring.commit(shared.nodes, 'emptied', 'emptied', 4)
-    backup.create('emptied', series=1, records=2, missed=[{'partition': 0, 'from': 2, 'to': 3}])
+    backup.create('emptied', series=1, records=0, missed=[{'partition': 0, 'from': 2, 'to': 3}])
     assert 'emptied-0: offsets 2 to 3 were deleted before a backup had them' in backup.said
     assert shared.committed('emptied', backup.restore('emptied')) == 2
     shared.write('emptied', b'c')
-    backup.create('emptied', series=1, records=3, missed=[])
+    backup.create('emptied', series=1, records=1, missed=[])
     name = backup.restore('emptied')
     assert records(shared, name) == [(0, 'a'), (1, 'b'), (4, 'c')]
     shared.admin('partitions', 'verify', name)
@@ -361,6 +361,7 @@ def test_files_that_no_manifest_lists_are_ignored_and_go_with_an_expiry(backup, 
     left = [shutil.copy(next(folder.glob('0/*.log')), folder / f'0/{1:020}.5.log'), folder / '5.unfinished']
     left[1].write_text('\n')  # of 0.5.0, which may still be running
     backup.create('killed', series=1)
+    backup.age_files()
     backup.run('expire', '--keep-last', '1')
     assert all(path.exists() for path in left) and shared.values(backup.restore('killed')) == ['a']
     os.utime(left[1], (0, time.time() - 8 * 86400))

@@ -421,6 +421,7 @@ def test_expiry_keeps_each_selection_its_last_good_snapshot_and_foreign_files(ba
     backup.run('create', 'often', 'gone', status=1)
     assert site.values(backup.restore('often')) == ['a', 'b', 'b', 'b']
     (backup.location / 'often/1/0/notes.log').write_text('not of a backup')
+    backup.age_files()
     taken, before = backup.snapshots(), backup.files()
     assert backup.run('expire', '--keep-within', '1h')['expired'] == []
     plan = backup.run('expire', '--keep-last', '1', '--dry-run')
@@ -553,6 +554,8 @@ def test_the_size_and_the_cpu_level_off(backup: Backup, site: Site) -> None:
             trim(site, 'level-log', run - 168)
         before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
         backup.run('create', 'level-*')
+        if run % 6 == 0:
+            backup.age_files()
         backup.run('expire', '--keep-last', '168')
         seconds.append(sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before)
         if run % 10 == 0:
@@ -627,6 +630,7 @@ def test_an_old_manifest_outlasts_the_snapshots_that_shared_its_files(backup: Ba
         site.produce(topic, sites.keyed(b'%d' % offset, b'%d' % offset))
         trim(site, topic, offset - 1)
         backup.create(topic)
+    backup.age_files()
     backup.run('expire', '--keep-last', '1')
     assert site.values(backup.restore(topic, '--skip-snapshots')) == ['0']
     if policy == 'delete':
@@ -669,8 +673,9 @@ def test_a_snapshot_builds_on_a_backup_of_0_5_and_a_cluster_of_0_5_takes_it(clus
     before = backup.files()
     site.write('t', b'c')
     trim(site, 't', 1)
-    backup.create('t', series=1, new_records=1, records=3)
+    backup.create('t', series=1, new_records=1, records=2)
     assert 'part of a transaction' in backup.said
+    backup.age_files()
     backup.run('expire', '--keep-last', '1')
     assert backup.files().items() >= before.items()
     assert site.values(backup.restore('t')) == ['a', 'b', 'c'] and site.values(backup.restore_at('t')) == ['b', 'c']

@@ -13,6 +13,7 @@ from pathlib import Path
 import confluent_kafka
 import pytest
 
+import backups
 import kraft
 import quorum
 import replicated
@@ -162,6 +163,12 @@ def test_a_releases_history_undoes_and_its_backup_restores(cluster, release):
         site.admin('backup', 'restore', Path(cluster.root, 'state/node1/backup-dated'), 'snapshot', '--at', 'newest', '--as', 'from-snapshot')
         assert_has_records_of('snapshot', 'from-snapshot')
         assert stored.topic_summary(site, 'snapshot')[0] == expected['snapshot'][0] + 1
+        dated = backups.Backup(site, Path(cluster.root, 'state/node1/backup-dated'))
+        assert [row['intact'] for row in dated.run('verify')] == [True]
+        dated.run('create')
+        dated.age_files()
+        assert dated.run('expire', '--keep-last', '1')['snapshots'] == 1
+        assert stored.topic_summary(site, dated.restore_at('snapshot')) == stored.topic_summary(site, 'snapshot')
 
 
 def is_accepted(command, option):

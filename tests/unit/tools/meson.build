@@ -1,14 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-groups = ['adopt', 'args', 'latency']
+groups = ['adopt', 'args', 'backup_manifests', 'latency']
 sources = []
 foreach group : groups
   sources += f'test_@group@.c'
 endforeach
 test_tools = executable('test_tools', sources, override_options: test_options,
-  objects: kraft_format.extract_objects('kraft-format/adopt_directories.c'),
-  dependencies: [test_group_dep, cli_dep, latency_dep, migration_dep, raft_room_dep, storage_fixture_dep, config_dep])
+  objects: [kraft_format.extract_objects('kraft-format/adopt_directories.c'),
+            kraft_admin.extract_objects('kraft-admin/backup/file_list.c', 'kraft-admin/backup/location.c',
+              'kraft-admin/backup/series.c', 'kraft-admin/backup/series_manifest.c', 'kraft-admin/backup/series_range.c',
+              'kraft-admin/backup/series_store.c', 'kraft-admin/backup/snapshot.c')],
+  dependencies: [test_group_dep, cli_dep, latency_dep, migration_dep, raft_room_dep, storage_fixture_dep, config_dep,
+                 store_dep, metadata_dep, record_dep, jansson_dep])
 foreach group : groups
-  test('tools/' + group, test_tools, args: group, suite: 'quick')
+  test('tools/' + group, test_tools, args: group, suite: group == 'backup_manifests' ? 'slow' : 'quick')
 endforeach
 
 test('tools/format', python, args: ['-B', files('test_format.py'), kraft_format], suite: 'quick')

@@ -5,16 +5,18 @@
 // They are kept in the JSON form of the requests that create them. The copy's other secrets are not kept.
 #include "core/base/base64.h"
 #include "core/metadata/backup_restores.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
+#include "core/protocol/gen/describe_mirrors_request.h"
+#include "core/protocol/gen/describe_mirrors_response.h"
 #include "core/protocol/gen/metadata_request.h"
 #include "core/security/acl.h"
 #include "tools/kraft-admin/backup/backup.h"
 #include "tools/kraft-admin/controllers/quorum.h"
 #include "tools/client/copy_file.h"
 
-#define LEFT_OUT "users, ACLs and quotas are left out"
 #define HIDDEN_TOPICS "any topic that this user may not describe is left out"
 
 struct reader {
@@ -139,12 +141,46 @@ static void note_unfinished(const struct image *image, const json_t *topics, str
     }
 }
 
+static void add_name(json_t *names, struct slice name)
+{
+    json_object_setn_new(names, (const char *)name.data, name.len, json_true());
+}
+
+static void survey_image(const struct image *image, const struct topic_survey *survey)
+{
+    struct mirrored_topic copy;
+    for (const struct image_topic *t = NULL; (t = image_topic_next(image, t));) {
+        add_name(survey->existing, topic_name(t));
+        if (mirrored_topic_of(image, topic_id(t), &copy) && !copy.promoted &&
+            !backup_restore_is_source(&copy))
+            add_name(survey->copies, topic_name(t));
+    }
+}
+
+// For a user who may describe the cluster, but not read its metadata.
+static void survey_mirrors(struct admin *a, const struct topic_survey *survey)
+{
+    struct kp_describe_mirrors_request q;
+    struct kp_describe_mirrors_response r;
+    kp_describe_mirrors_request_init(&q);
+    if (admin_call(a, KP_API_DESCRIBE_MIRRORS, &q, &r) != 0)
+        return;
+    for (int32_t i = 0; i < r.mirrors_count; i++) {
+        const struct kp_describe_mirrors_response_mirror *m = &r.mirrors[i];
+        for (int32_t k = 0; k < m->topics_count; k++)
+            if (m->topics[k].promotion.len == 0 &&
+                !slice_equal_str(m->state, mirror_state_name(MIRROR_PROMOTED)))
+                add_name(survey->copies, m->topics[k].name);
+    }
+}
+
 static bool is_denial(const struct admin *a, int err)
 {
     return err == ERR_STATE && strstr(a->err.text, kafka_error_name(KE_CLUSTER_AUTHORIZATION_FAILED));
 }
 
-static void read_copy(struct admin *a, json_t *access, json_t *left_out, json_t *failed)
+static void read_copy(struct admin *a, json_t *access, json_t *left_out, json_t *failed,
+                      const struct topic_survey *survey)
 {
     struct reader r = {&a->arena, access, failed};
     struct metadata_copy copy;
@@ -160,11 +196,13 @@ static void read_copy(struct admin *a, json_t *access, json_t *left_out, json_t 
         (void)image_quota_each(copy.image, add_quota_cb, &r);
         (void)image_config_each(copy.image, add_group_cb, &r);
         note_unfinished(copy.image, NULL, &a->arena, failed);
+        survey_image(copy.image, survey);
     } else if (is_denial(a, err)) {
-        backup_note(left_out, LEFT_OUT ", since they need cluster-action on the cluster or, without an "
-                                       "authorizer, the brokers' own listener");
+        backup_note(left_out,
+                    ACCESS_LEFT_OUT ", since they need cluster-action on the cluster or, without an "
+                                    "authorizer, the brokers' own listener");
     } else {
-        backup_note(err == ERR_UNSUPPORTED ? left_out : failed, LEFT_OUT ": %s", a->err.text);
+        backup_note(err == ERR_UNSUPPORTED ? left_out : failed, ACCESS_LEFT_OUT ": %s", a->err.text);
     }
     if (err == 0)
         note_hidden_topics(a, copy.image, left_out);
@@ -174,16 +212,23 @@ static void read_copy(struct admin *a, json_t *access, json_t *left_out, json_t 
 }
 
 // The location of a few topics may belong to people who must not see the keys of all users.
-void access_read(struct admin *a, const json_t *topics, json_t *access, json_t *left_out, json_t *failed)
+void access_read(struct admin *a, const json_t *topics, json_t *access, json_t *left_out, json_t *failed,
+                 const struct topic_survey *survey)
 {
+    json_object_clear(survey->existing);
+    json_object_clear(survey->copies);
     if (topics) {
         struct metadata_copy copy;
         metadata_copy_init(&copy);
-        if (quorum_fetch_copy(a, &copy) == 0)
+        if (quorum_fetch_copy(a, &copy) == 0) {
             note_unfinished(copy.image, topics, &a->arena, failed);
+            survey_image(copy.image, survey);
+        }
         metadata_copy_fini(&copy);
     } else {
-        read_copy(a, access, left_out, failed);
+        read_copy(a, access, left_out, failed, survey);
     }
+    if (json_object_size(survey->existing) == 0)
+        survey_mirrors(a, survey);
     note_hidden_groups(a, left_out);
 }

@@ -48,6 +48,7 @@ static void add_series(struct archive *ar, struct series **at, struct series *s)
 static int open_snapshot(struct archive *ar, size_t index, struct snapshot *s)
 {
     int err = snapshot_open(s, ar->store, &ar->snapshots.names[index], &ar->a->err);
+    snapshot_share_lists(s, ar->lists);
     if (err == ERR_CORRUPT && !ar->has_damage)
         (void)admin_refused(ar->a, "warning: %s", ar->a->err.text);
     ar->has_damage |= err == ERR_CORRUPT;
@@ -56,7 +57,8 @@ static int open_snapshot(struct archive *ar, size_t index, struct snapshot *s)
 
 int archive_open(struct archive *ar, struct admin *a, struct object_store *store)
 {
-    *ar = (struct archive){.a = a, .store = store, .folders = json_object()};
+    *ar = (struct archive){
+        .a = a, .store = store, .folders = json_object(), .lists = file_list_reader_open(store)};
     int err = snapshot_list(store, &ar->snapshots, &a->err);
     return backup_status(a, err != 0 ? err : series_list_topics(store, ar->folders, &a->err));
 }
@@ -65,6 +67,7 @@ void archive_close(struct archive *ar)
 {
     mem_free(ar->snapshots.names);
     json_decref(ar->folders);
+    file_list_reader_release(ar->lists);
 }
 
 int archive_list_topics(struct archive *ar, json_t *names)

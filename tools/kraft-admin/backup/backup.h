@@ -14,7 +14,9 @@
 
 #define MAY_BE_TORN "a restore may have only a part of a transaction" // stored in snapshots
 #define NOT_BACKED_UP "was not backed up"                             // likewise, after the name of a topic
+#define ACCESS_LEFT_OUT "users, ACLs and quotas are left out"         // likewise
 #define STILL_RESTORING "%s lacks records, since its own restore was unfinished" // likewise
+#define LOCK_ADVICE "Lengthen the lock, or begin a new location, whose first run copies everything"
 
 // ---- command.c
 bool backup_is_in_s3(struct admin *a); // the command line must have a location
@@ -98,6 +100,7 @@ struct archive {
     struct admin *a;
     struct object_store *store;
     struct snapshot_list snapshots;
+    struct file_list_reader *lists;
     json_t *folders; // their topics, as keys
     bool has_damage; // a snapshot could not be read, and a warning has said so
 };
@@ -115,10 +118,17 @@ int archive_read(struct archive *ar, const json_t *names, enum archive_depth dep
 
 // ---- access.c, access_restore.c: users, ACLs, quotas and the configs of groups
 
+// What a run has learned about all topics, also hidden ones. Each object has their names as keys.
+struct topic_survey {
+    json_t *existing; // empty if the user may not read the metadata
+    json_t *copies;   // which a mirror fills
+};
+
 // Fills the object `access` if `topics` is NULL. Sets a sentence as a key of `left_out` for all that the
 // user's rights hide, and of `failed` for what cannot be read for another reason, and for each half-restored
 // topic.
-void access_read(struct admin *a, const json_t *topics, json_t *access, json_t *left_out, json_t *failed);
+void access_read(struct admin *a, const json_t *topics, json_t *access, json_t *left_out, json_t *failed,
+                 const struct topic_survey *survey);
 int access_restore(struct admin *a, const json_t *access);
 
 // ---- the commands

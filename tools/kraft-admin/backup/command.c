@@ -287,7 +287,7 @@ const struct admin_verb backup_verbs[] = {
       .flags = ADMIN_CHANGES | ADMIN_OFFLINE,
       .details = "It needs no cluster. A snapshot stays if either option keeps it, and so do each cluster's "
                  "newest whole one and its newest one whose run succeeded. Runs that named different topics "
-                 "are counted apart.",
+                 "are counted apart. Files younger than six hours stay, and so does what a lock holds.",
       .example = "kraft-admin backup expire /backup --keep-last 168\n"
                  "kraft-admin backup expire /backup --keep-within 30d --dry-run"},
      backup_expire},

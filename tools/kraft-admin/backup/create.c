@@ -2,9 +2,9 @@
 // kraft-admin backup create: takes a moment of the cluster, copies every topic up to it, and stores a
 // snapshot.
 //
-// Retention or compaction may remove a record of that moment before it is copied. The run then takes a later
-// moment, and has only the little to add that has come since. A topic that fails is missing from the
-// snapshot.
+// A trim, retention or compaction may remove a record of that moment before it is copied. The run then takes
+// a later moment, and has only the little to add that has come since, which it reads at once (prefetch.c). A
+// topic that fails is missing from the snapshot.
 #include <stdlib.h>
 
 #include "core/base/mem.h"
@@ -15,7 +15,9 @@
 #include "tools/kraft-admin/session/names.h"
 #include "tools/kraft-admin/text/units.h"
 
-#define MOMENTS_MAX 10
+#define PASSES_MAX 10    // over all topics
+#define MOMENTS_MAX 20   // before one pass
+#define OWN_FILES_MAX 32 // that a snapshot lists itself; more are worth the requests for a file list
 
 // ---- which topics
 
@@ -98,14 +100,9 @@ static int meet_topics(struct backup *b)
 
 // ---- copying
 
-static bool is_included(const struct topic_backup *t)
-{
-    return t->live && t->state != TOPIC_FAILED;
-}
-
 static void count_work(struct backup *b, const struct topic_backup *t)
 {
-    for (int32_t i = 0; is_included(t) && i < t->live->partitions_count; i++) {
+    for (int32_t i = 0; backup_includes(t) && i < t->live->partitions_count; i++) {
         const struct live_partition *p = &t->live->partitions[i];
         log_offset from = t->series && i < t->series->partitions_count ? t->series->partitions[i].next : 0;
         from = p->start > from ? p->start : from;
@@ -136,7 +133,7 @@ static const char *copy_topics(struct backup *b)
     const char *overtaken = NULL;
     for (int urgent = 1; urgent >= 0; urgent--)
         for (size_t i = 0; i < b->topics_count; i++)
-            if (is_included(&b->topics[i]) && b->topics[i].was_overtaken == urgent)
+            if (backup_includes(&b->topics[i]) && b->topics[i].was_overtaken == urgent)
                 order[count++] = i;
     b->offsets_total = b->offsets;
     b->counts.partitions = b->counts.partitions_total = 0;
@@ -159,18 +156,36 @@ static const char *copy_topics(struct backup *b)
     return overtaken;
 }
 
+static int take_moment(struct backup *b, const json_t *names)
+{
+    int status = moment_take(b->a, names, &b->moment);
+    return status != ADMIN_OK ? status : meet_topics(b);
+}
+
+// A moment that is overtaken even before its records are in memory is not worth a pass, so another follows.
+static int take_later_moment(struct backup *b, const json_t *names)
+{
+    int status = take_moment(b, names);
+    for (int i = 1; status == ADMIN_OK && !prefetch_moment(b) && i < MOMENTS_MAX; i++) {
+        moment_rest(&b->moment);
+        prefetch_ahead(b);
+        status = take_moment(b, names);
+    }
+    return status;
+}
+
 static int copy_cluster(struct backup *b, const json_t *names)
 {
     const char *overtaken = "";
     b->progress = progress_begin();
     progress_sample(&b->progress, 0);
-    for (int i = 0; overtaken && i < MOMENTS_MAX && b->status != ADMIN_UNREACHABLE; i++) {
+    for (int i = 0; overtaken && i < PASSES_MAX && b->status != ADMIN_UNREACHABLE; i++) {
         json_object_clear(b->access);
         json_object_clear(b->left_out);
         json_object_clear(b->failed);
-        access_read(b->a, names, b->access, b->left_out, b->failed);
-        int status = moment_take(b->a, names, &b->moment);
-        if (status != ADMIN_OK || (status = meet_topics(b)) != ADMIN_OK)
+        access_read(b->a, names, b->access, b->left_out, b->failed, &b->survey);
+        int status = i == 0 ? take_moment(b, names) : take_later_moment(b, names);
+        if (status != ADMIN_OK)
             return status;
         if (b->moment.topics_count == 0)
             return admin_refused(b->a, "the cluster has no topic, or none that this user may describe");
@@ -178,8 +193,9 @@ static int copy_cluster(struct backup *b, const json_t *names)
     }
     if (overtaken)
         backup_note(b->failed,
-                    MAY_BE_TORN ", since %s removes records faster than they are copied. Raise its retention "
-                                "or min.compaction.lag.ms",
+                    MAY_BE_TORN
+                    ", since %s removes records faster than they are copied. Run the backup nearer to "
+                    "the brokers, or let the topic keep its records longer",
                     overtaken);
     json_object_update(b->left_out, b->moment.left_out);
     json_object_update(b->failed, b->moment.failed);
@@ -188,25 +204,37 @@ static int copy_cluster(struct backup *b, const json_t *names)
 
 // ---- the snapshot
 
+// One line serves a topic, since an application that trims leaves a gap in each partition for each run.
 static void warn_of_missed(const struct topic_backup *run)
 {
-    const json_t *range;
-    for (size_t i = 0; (range = json_array_get(run->missed, i)); i++)
+    const json_t *range = json_array_get(run->missed, 0);
+    int64_t others = (int64_t)json_array_size(run->missed) - 1;
+    if (range)
         (void)admin_refused(
             run->b->a,
-            "warning: %s-%lld: offsets %lld to %lld were deleted before a backup had them. The "
+            "warning: %s-%lld: offsets %lld to %lld were deleted before a backup had them%s. The "
             "backup keeps its older records",
             run->name, field_number(range, "partition"), field_number(range, "from"),
-            field_number(range, "to"));
+            field_number(range, "to"),
+            others > 0 ? arena_printf(&run->b->a->arena, ", as in %s of the topic",
+                                      units_count(others, "more range").text)
+                       : "");
 }
 
-static json_t *head_of(const struct backup *b)
+static json_t *selection_of(const struct backup *b)
 {
-    json_t *selection = json_array(), *failed = backup_add_keys(json_array(), b->failed);
+    json_t *selection = json_array();
     int next = 0;
     for (const char *typed; (typed = args_each(&b->a->args, "topic", &next));)
         json_array_append_new(selection, admin_text(slice_str(typed)));
     admin_sort(selection, NULL);
+    return selection;
+}
+
+// Takes over `selection`.
+static json_t *head_of(const struct backup *b, json_t *selection)
+{
+    json_t *failed = backup_add_keys(json_array(), b->failed);
     for (size_t i = 0; i < json_array_size(b->lost); i++)
         json_array_append_new(failed, json_sprintf("%s " NOT_BACKED_UP, names_at(b->lost, i)));
     return json_pack("{s:o, s:o, s:o, s:o}", "cluster_id", admin_text(slice_str(b->a->client->cluster_id)),
@@ -219,18 +247,46 @@ static int add_topic(struct snapshot *snapshot, const struct topic_backup *t, js
     json_object_update(t->series->groups, json_object_get(t->b->moment.positions, t->name));
     positions_limit(t->series);
     warn_of_missed(t);
+    int err = snapshot_add_topic(snapshot, t->series, &t->b->a->err);
     json_t *row = series_row(t->series);
     json_object_update_new(row, json_pack("{s:I, s:I, s:O, s:s}", "new_records", (json_int_t)t->records,
                                           "new_bytes", (json_int_t)t->bytes, "missed", t->missed, "snapshot",
                                           snapshot_label(&snapshot->name).text));
     json_array_append_new(rows, row);
-    return snapshot_add_topic(snapshot, t->series, &t->b->a->err);
+    return err;
+}
+
+static int store_file_lists(const struct backup *b)
+{
+    const struct topic_backup *end = b->topics + b->topics_count;
+    size_t own = 0;
+    for (const struct topic_backup *t = b->topics; t < end; t++)
+        own += backup_includes(t) ? file_list_count_own(t->series) : 0;
+    if (own <= OWN_FILES_MAX)
+        return 0;
+    struct file_list_writer writer = {.store = b->store, .run = b->note.run};
+    int err = 0;
+    for (const struct topic_backup *t = b->topics; err == 0 && t < end; t++)
+        err = backup_includes(t) ? file_list_add(&writer, t->series, &b->a->err) : 0;
+    err = err != 0 ? err : file_list_flush(&writer, &b->a->err);
+    file_list_writer_fini(&writer);
+    return err;
+}
+
+// An expiry whose listing still lacks the new snapshot spares only young files. Those of a long or an
+// interrupted run are not young, so their partial manifests stay until an expiry sees the snapshot.
+static bool has_old_partial(const struct topic_backup *t)
+{
+    for (size_t i = 0; i < json_array_size(t->partials); i++)
+        if (series_parse_key(names_at(t->partials, i)).written < group_wall_ms() - LOCATION_TRUSTED_MS)
+            return true;
+    return false;
 }
 
 static void remove_partials(const struct backup *b)
 {
     for (const struct topic_backup *t = b->topics; t < b->topics + b->topics_count; t++)
-        if (is_included(t) && !location_delete(b->store, t->partials))
+        if (backup_includes(t) && !has_old_partial(t) && !location_delete(b->store, t->partials))
             return;
 }
 
@@ -238,22 +294,27 @@ static void remove_partials(const struct backup *b)
 static int store_snapshot(struct backup *b, json_t *rows)
 {
     struct snapshot snapshot;
+    json_t *selection = selection_of(b);
+    coverage_check(b, selection);
     snapshot_begin(&snapshot, b->store,
                    &(struct snapshot_name){.number = b->number, .taken = b->moment.taken, .run = b->note.run},
-                   head_of(b));
-    int err = 0;
+                   head_of(b, selection));
+    int err = run_note_renew(&b->note, &b->a->err);
+    err = err != 0 ? err : store_file_lists(b);
     for (size_t i = 0; err == 0 && i < b->topics_count; i++)
-        if (is_included(&b->topics[i]))
+        if (backup_includes(&b->topics[i]))
             err = add_topic(&snapshot, &b->topics[i], rows);
     err = err != 0 ? err : run_note_renew(&b->note, &b->a->err);
     if (err == 0 && json_array_size(rows) > 0)
         err = snapshot_store(&snapshot, b->access, &b->a->err);
     if (snapshot.is_in_doubt && backup_is_in_s3(b->a))
         b->note.count = 0; // the notes stay, since the put may still take effect
-    if (err == 0)
+    if (err == 0) {
         remove_partials(b);
-    else
+        lapsed_lock_warn(b, &snapshot.name);
+    } else {
         json_array_clear(rows);
+    }
     snapshot_close(&snapshot);
     return backup_status(b->a, err);
 }
@@ -325,6 +386,7 @@ static int preview(struct backup *b, const json_t *names)
 static void backup_fini(struct backup *b)
 {
     for (size_t i = 0; i < b->topics_count; i++) {
+        prefetch_drop(&b->topics[i]);
         series_free(b->topics[i].series);
         json_decref(b->topics[i].partials);
         json_decref(b->topics[i].missed);
@@ -336,6 +398,8 @@ static void backup_fini(struct backup *b)
     store_close(b->store);
     json_decref(b->defaults);
     json_decref(b->access);
+    json_decref(b->survey.existing);
+    json_decref(b->survey.copies);
     json_decref(b->left_out);
     json_decref(b->failed);
     json_decref(b->lost);
@@ -346,6 +410,7 @@ int backup_create(struct admin *a)
 {
     struct backup b = {.a = a,
                        .access = json_object(),
+                       .survey = {json_object(), json_object()},
                        .left_out = json_object(),
                        .failed = json_object(),
                        .lost = json_array(),

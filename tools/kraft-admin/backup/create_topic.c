@@ -40,7 +40,7 @@ static struct location_key encode_partial(struct topic_backup *t, struct strbuf 
     t->saved_bytes = t->bytes;
     json_array_clear(t->b->unsaved);
     series_encode(t->series, out);
-    struct location_key key = series_partial_key(t->series, t->b->number, t->saved_at, t->id);
+    struct location_key key = series_partial_key(t->series, t->b->number, t->saved_at, t->b->note.run);
     json_array_append_new(t->partials, json_string(key.text));
     return key;
 }
@@ -135,15 +135,28 @@ static int find_partial(struct topic_backup *t, json_t *sizes, struct series **o
     return err;
 }
 
+struct listing {
+    json_t *sizes, *times; // by key
+};
+
+static int add_entry_cb(void *data, const struct store_entry *e)
+{
+    const struct listing *l = data;
+    json_object_set_new(l->sizes, e->key, json_integer((json_int_t)e->bytes));
+    json_object_set_new(l->times, e->key, json_integer(e->modified));
+    return 0;
+}
+
 // Also returns BACKUP_BROKEN. A partial manifest is not trimmed, since no snapshot lists its files yet.
 static int take_up(struct topic_backup *t)
 {
     struct admin *a = t->b->a;
     struct series *s = t->series, *partial = NULL;
-    json_t *sizes = json_object();
+    json_t *sizes = json_object(), *times = json_object();
     int status = ADMIN_OK;
     if (json_object_get(t->b->archive.folders, t->name) &&
-        (location_list(t->b->store, series_folder(t->name).text, STORE_ALL, sizes, &a->err) != 0 ||
+        (store_list(t->b->store, series_folder(t->name).text, STORE_ALL, add_entry_cb,
+                    &(struct listing){sizes, times}, NULL, &a->err) != 0 ||
          find_partial(t, sizes, &partial) != 0)) {
         status = admin_refused(a, "%s: %s", t->name, a->err.text);
     } else if (partial) {
@@ -165,7 +178,10 @@ static int take_up(struct topic_backup *t)
             status = BACKUP_BROKEN;
         }
     }
+    if (status == ADMIN_OK && t->series)
+        lapsed_lock_note_files(t, times);
     json_decref(sizes);
+    json_decref(times);
     return status;
 }
 
@@ -184,7 +200,7 @@ static void begin_series(struct topic_backup *t)
         backup_random(bytes, sizeof bytes);
     while (!uuid_from_random(bytes, &t->series->id));
     backup_random(&t->id, sizeof t->id);
-    t->records = t->bytes = t->saved_bytes = 0;
+    t->records = t->bytes = t->saved_bytes = t->oldest_stored = 0;
     json_array_clear(t->missed);
 }
 
@@ -256,6 +272,7 @@ int backup_copy_topic(struct topic_backup *t)
     }
     if (status == BACKUP_BROKEN)
         status = admin_refused(a, "%s, while it was being read", a->err.text);
+    prefetch_drop(t);
     json_decref(own);
     json_decref(defaults);
     return status;

@@ -1,37 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin backup expire: deletes old snapshots, and then the files that no manifest lists.
-//
-// The store has no lock, so the order protects a backup that runs meanwhile:
-//
-// 1. Delete the old snapshots and partial manifests. A run that begins later cannot build on them.
-// 2. List all objects. Only these may go, so no file of a later run does.
-// 3. Stop if a run has a note. It stores that before it reads anything, and removes it last.
-// 4. Stop if a second listing has a new manifest: a run has ended since the first.
-// 5. Read every manifest, and delete the files that none lists.
+#include "tools/kraft-admin/backup/expire.h"
+
 #include "core/base/mem.h"
-#include "tools/kraft-admin/backup/backup.h"
 #include "tools/kraft-admin/session/group_client.h"
-
-#define ABANDONED_MS ((time_ms)7 * 24 * 3600 * 1000) // since a run was interrupted, and none has gone on
-
-// Its functions return 0 or an ERR_ code with a->err. ERR_BUSY: the files must wait for the next expiry.
-struct expiry {
-    struct admin *a;
-    struct object_store *store;
-    bool is_dry;
-    int64_t keep_last;
-    time_ms keep_from;
-    json_t *expired;   // the labels of snapshots
-    json_t *gone;      // their keys
-    json_t *manifests; // the size of each one that stays, by key
-    json_t *unlisted;  // the same of the files that no manifest has listed so far
-    int64_t kept, files, bytes;
-};
-
-static int remove_object(const struct expiry *e, const char *key)
-{
-    return e->is_dry ? 0 : store_delete(e->store, key, NULL, &e->a->err);
-}
+#include "tools/kraft-admin/text/units.h"
 
 // ---- snapshots
 
@@ -92,133 +65,51 @@ static int judge(const struct expiry *e, struct snapshot *s, json_t *kinds, bool
     return location_is_damage(err) ? 0 : err;
 }
 
-static int expire_snapshots(struct expiry *e, const struct snapshot_list *list)
+static void note_topics(const struct expiry *e, const struct snapshot *s)
+{
+    for (void *it = json_object_iter(s->topics); it; it = json_object_iter_next(s->topics, it))
+        if (!json_object_get(e->last_numbers, json_object_iter_key(it)))
+            json_object_set_new(e->last_numbers, json_object_iter_key(it), json_integer(s->name.number));
+}
+
+static int choose_snapshots(const struct expiry *e, bool *is_kept)
 {
     json_t *kinds = json_object();
     int err = 0;
-    for (size_t i = 0; err == 0 && i < list->count; i++) {
+    for (size_t i = 0; err == 0 && i < e->snapshots.count; i++) {
         struct snapshot s;
-        err = snapshot_open(&s, e->store, &list->names[i], &e->a->err);
-        bool is_kept = false;
+        err = snapshot_open(&s, e->store, &e->snapshots.names[i], &e->a->err);
+        snapshot_share_lists(&s, e->lists);
         if (err == ERR_NOTFOUND) // by another expiry
             err = 0;
         else if (err == 0 || err == ERR_CORRUPT)
-            err = judge(e, &s, kinds, &is_kept);
-        if (!is_kept)
-            json_object_set_new(e->gone, snapshot_key(SNAPSHOT_FOLDER, &s.name).text, json_true());
+            err = judge(e, &s, kinds, &is_kept[i]);
+        if (is_kept[i])
+            note_topics(e, &s);
         snapshot_close(&s);
     }
     json_decref(kinds);
-    for (size_t i = list->count; err == 0 && i-- > 0;) {
-        struct location_key key = snapshot_key(SNAPSHOT_FOLDER, &list->names[i]);
-        if (json_object_get(e->gone, key.text) && (err = remove_object(e, key.text)) == 0)
-            json_array_append_new(e->expired, json_string(snapshot_label(&list->names[i]).text));
-    }
-    e->kept = (int64_t)(list->count - json_array_size(e->expired));
     return err;
 }
 
-// ---- files
-
-static bool is_manifest(const struct expiry *e, const char *key, const struct series_object *o)
+static int expire_snapshots(struct expiry *e)
 {
-    struct snapshot_name name;
-    return (o->kind == OBJECT_PARTIAL || o->kind == OBJECT_OLD_MANIFEST ||
-            snapshot_parse_key(SNAPSHOT_FOLDER, key, &name)) &&
-           !(e->is_dry && json_object_get(e->gone, key));
-}
-
-static int sort_cb(void *data, const struct store_entry *entry)
-{
-    struct expiry *e = data;
-    struct series_object o = series_parse_key(entry->key);
-    struct snapshot_name name;
-    bool is_abandoned = entry->modified > 0 && entry->modified < group_wall_ms() - ABANDONED_MS;
-    if (o.kind == OBJECT_OLD_NOTE && !is_abandoned)
-        return err_set(&e->a->err, ERR_BUSY, "a backup of Kraft 0.5 may be running. If none is, delete %s",
-                       entry->key);
-    if ((o.kind == OBJECT_PARTIAL || o.kind == OBJECT_OLD_NOTE) && is_abandoned) {
-        json_object_set_new(e->gone, entry->key, json_true());
-        return remove_object(e, entry->key);
+    bool *is_kept = mem_calloc(e->snapshots.count, sizeof *is_kept);
+    int err = choose_snapshots(e, is_kept);
+    for (size_t i = e->snapshots.count; err == 0 && i-- > 0;) {
+        const struct snapshot_name *name = &e->snapshots.names[i];
+        struct location_key key = snapshot_key(SNAPSHOT_FOLDER, name);
+        if (is_kept[i])
+            continue;
+        if ((err = expiry_delete(e, key.text)) == 0) {
+            json_object_set_new(e->gone, key.text, json_true());
+            json_array_append_new(e->expired, json_string(snapshot_label(name).text));
+        } else if (err == ERR_BUSY) {
+            e->locked_snapshots++;
+            err = 0;
+        }
     }
-    if (is_manifest(e, entry->key, &o))
-        json_object_set_new(e->manifests, entry->key, json_integer((json_int_t)entry->bytes));
-    else if (o.kind == OBJECT_BATCHES || snapshot_parse_key(SNAPSHOT_ACCESS_FOLDER, entry->key, &name))
-        json_object_set_new(e->unlisted, entry->key, json_integer((json_int_t)entry->bytes));
-    return 0;
-}
-
-static int compare_cb(void *data, const struct store_entry *entry)
-{
-    const struct expiry *e = data;
-    struct series_object o = series_parse_key(entry->key);
-    bool is_new = is_manifest(e, entry->key, &o) && !json_object_get(e->manifests, entry->key);
-    return is_new ? err_set(&e->a->err, ERR_BUSY, "a backup has run meanwhile") : 0;
-}
-
-// Frees the series, which may be NULL.
-static int keep_files(const struct expiry *e, const char *key, struct series *s)
-{
-    int err = s && s->damage ? err_set(&e->a->err, ERR_CORRUPT, "%s: %s: %s", key, s->topic, s->damage) : 0;
-    for (partition_id i = 0; s && i < s->partitions_count; i++)
-        for (size_t k = 0; k < s->partitions[i].files_count; k++)
-            json_object_del(e->unlisted, series_file_key(s, i, &s->partitions[i].files[k]).text);
-    series_free(s);
-    return err;
-}
-
-static int read_manifest(const struct expiry *e, const char *key, uint64_t bytes)
-{
-    struct snapshot_name name = {.bytes = bytes};
-    struct snapshot snapshot;
-    struct series *s;
-    if (!snapshot_parse_key(SNAPSHOT_FOLDER, key, &name)) {
-        int err = series_read(e->store, key, &s, &e->a->err);
-        return err != 0 ? err : keep_files(e, key, s);
-    }
-    json_object_del(e->unlisted, snapshot_key(SNAPSHOT_ACCESS_FOLDER, &name).text);
-    int err = snapshot_open(&snapshot, e->store, &name, &e->a->err);
-    for (void *it = json_object_iter(snapshot.topics); it && err == 0;
-         it = json_object_iter_next(snapshot.topics, it))
-        if ((err = snapshot_read_topic(&snapshot, json_object_iter_key(it), &s, &e->a->err)) == 0)
-            err = keep_files(e, key, s);
-    snapshot_close(&snapshot);
-    return err;
-}
-
-static int find_unlisted(struct expiry *e)
-{
-    struct errmsg *why = &e->a->err;
-    struct location_key alive;
-    int err = store_list(e->store, "", STORE_ALL, sort_cb, e, NULL, why);
-    if (err == 0 && (err = run_note_find(e->store, e->is_dry, &alive, why)) == 0 && alive.text[0])
-        return err_set(why, ERR_BUSY, "a backup is running, or was interrupted in the last six hours (%s)",
-                       alive.text);
-    err = err != 0 ? err : store_list(e->store, "", STORE_ALL, compare_cb, e, NULL, why);
-    for (void *it = json_object_iter(e->manifests); it && err == 0 && json_object_size(e->unlisted) > 0;
-         it = json_object_iter_next(e->manifests, it))
-        err = read_manifest(e, json_object_iter_key(it),
-                            (uint64_t)json_integer_value(json_object_iter_value(it)));
-    if (err == ERR_CORRUPT)
-        err_prefix(why, "no file is deleted until this manifest has expired or is removed");
-    return err == ERR_NOTFOUND ? err_set(why, ERR_BUSY, "another command has removed a manifest meanwhile")
-                               : err;
-}
-
-static int expire_files(struct expiry *e)
-{
-    int err = find_unlisted(e);
-    if (err == ERR_BUSY) {
-        (void)admin_refused(e->a, "warning: the files stay until a later expiry, since %s", e->a->err.text);
-        return 0;
-    }
-    for (void *it = json_object_iter(e->unlisted); it && err == 0;
-         it = json_object_iter_next(e->unlisted, it)) {
-        if ((err = remove_object(e, json_object_iter_key(it))) != 0)
-            break;
-        e->files++;
-        e->bytes += json_integer_value(json_object_iter_value(it));
-    }
+    mem_free(is_kept);
     return err;
 }
 
@@ -236,39 +127,71 @@ static int read_options(struct expiry *e)
     const char *age = args_value(args, "keep-within");
     if (age && age[strspn(age, "0123456789")] == '\0') // days may be meant, and seconds would delete them all
         return admin_usage(e->a, "--keep-within needs a unit, as in %sd", age);
-    e->keep_from = seconds > 0 ? group_wall_ms() - seconds * 1000 : INT64_MAX;
+    e->keep_from = seconds > 0 ? e->now - seconds * 1000 : INT64_MAX;
     e->is_dry = args_flag(args, "dry-run");
     return ADMIN_OK;
 }
 
-int backup_expire(struct admin *a)
+static void explain(const struct expiry *e)
+{
+    if (e->young_files > 0)
+        (void)admin_refused(
+            e->a, "note: a later expiry takes %s (%s), since none goes in its first six hours",
+            units_count(e->young_files, "unused file").text, units_bytes(e->young_bytes).text);
+    if (e->locked_snapshots + e->locked_files > 0)
+        (void)admin_refused(e->a, "note: the bucket's lock holds %s and %s, which a later expiry takes",
+                            units_count(e->locked_snapshots, "old snapshot").text,
+                            units_count(e->locked_files, "unused file").text);
+    if (e->versions > 0)
+        (void)admin_refused(e->a,
+                            "warning: the bucket is versioned, so it keeps what was deleted. The space is "
+                            "freed only by a lifecycle rule that expires noncurrent versions");
+    if (e->unprotected_files > 0)
+        (void)admin_refused(
+            e->a,
+            "warning: the bucket's lock has let an object go after %s, and the newest snapshot "
+            "needs %s of that age or more. " LOCK_ADVICE,
+            units_period(e->now - e->unlocked_at).text, units_count(e->unprotected_files, "file").text);
+}
+
+static void report(const struct expiry *e)
 {
     static const struct view view = {
         .line = "{dry_run?would delete:deleted} {snapshots} snapshot{snapshots#} and {files} file{files#} "
                 "({bytes/size}); {kept} snapshot{kept#} left"};
+    json_int_t expired = (json_int_t)json_array_size(e->expired);
+    explain(e);
+    (void)admin_print(
+        e->a,
+        json_pack("{s:b, s:I, s:O, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "dry_run", e->is_dry,
+                  "snapshots", expired, "expired", e->expired, "files", (json_int_t)e->files, "bytes",
+                  (json_int_t)e->bytes, "kept", (json_int_t)e->snapshots.count - expired, "young_files",
+                  (json_int_t)e->young_files, "locked_snapshots", (json_int_t)e->locked_snapshots,
+                  "locked_files", (json_int_t)e->locked_files, "kept_versions", (json_int_t)e->versions,
+                  "unprotected_files", (json_int_t)e->unprotected_files),
+        &view);
+}
+
+int backup_expire(struct admin *a)
+{
     struct expiry e = {.a = a,
+                       .now = group_wall_ms(),
                        .expired = json_array(),
                        .gone = json_object(),
-                       .manifests = json_object(),
-                       .unlisted = json_object()};
-    struct snapshot_list list = {0};
+                       .last_numbers = json_object()};
     int status = read_options(&e);
     status = status != ADMIN_OK ? status : backup_open_location(a, &e.store);
-    status = status != ADMIN_OK ? status : backup_find_snapshots(a, e.store, NULL, &list);
-    status = status != ADMIN_OK ? status : backup_status(a, expire_snapshots(&e, &list));
-    status = status != ADMIN_OK ? status : backup_status(a, expire_files(&e));
+    e.lists = file_list_reader_open(e.store);
+    status = status != ADMIN_OK ? status : backup_find_snapshots(a, e.store, NULL, &e.snapshots);
+    status = status != ADMIN_OK ? status : backup_status(a, expire_snapshots(&e));
+    status = status != ADMIN_OK ? status : backup_status(a, expiry_delete_files(&e));
     if (status == ADMIN_OK || json_array_size(e.expired) > 0 || e.files > 0)
-        (void)admin_print(a,
-                          json_pack("{s:b, s:I, s:O, s:I, s:I, s:I}", "dry_run", e.is_dry, "snapshots",
-                                    (json_int_t)json_array_size(e.expired), "expired", e.expired, "files",
-                                    (json_int_t)e.files, "bytes", (json_int_t)e.bytes, "kept",
-                                    (json_int_t)e.kept),
-                          &view);
+        report(&e);
+    file_list_reader_release(e.lists);
     store_close(e.store);
-    mem_free(list.names);
+    mem_free(e.snapshots.names);
     json_decref(e.expired);
     json_decref(e.gone);
-    json_decref(e.manifests);
-    json_decref(e.unlisted);
+    json_decref(e.last_numbers);
     return status;
 }

@@ -17,7 +17,6 @@
 #include "tools/kraft-admin/topics/topics.h"
 
 #define FETCH_BY_NAME 12 // the last version that names topics
-#define FETCH_BY_ID 13
 #define FETCH_BYTES (4 << 20)
 #define FETCH_WAIT_MS 500 // for records that the leader must download
 
@@ -75,11 +74,14 @@ static void store_batch(struct fetcher *f, const uint8_t *batch, size_t size)
     if (records > 0 && batch_max_timestamp(batch) >= 0 &&
         (p->oldest < 0 || batch_max_timestamp(batch) < p->oldest))
         p->oldest = batch_max_timestamp(batch);
-    if (batch_is_transactional(batch))
+    if (batch_is_transactional(batch)) {
         note_transaction(p, batch);
+        p->transactions_end = p->end;
+    }
     f->file.records += records;
     p->records += records;
-    f->run->records += records;
+    log_offset untrimmed = f->at.fresh ? p->end - f->at.from : records; // the log may start inside a batch
+    f->run->records += untrimmed < records ? untrimmed : records;
     f->run->bytes += (int64_t)size;
 }
 
@@ -186,8 +188,33 @@ static int send_fetch(struct fetcher *f, struct kp_fetch_response *out)
     return err;
 }
 
+struct mirror_response backup_response_of(const struct kp_fetch_response_partition_data *in, int64_t asked_ms)
+{
+    struct kp_purged purged = kp_tag_get_purged(&in->unknown_tags);
+    struct mirror_response r = {.error = in->error_code,
+                                .diverging = in->diverging_epoch.epoch >= 0,
+                                .high_watermark = in->high_watermark,
+                                .log_start = in->log_start_offset,
+                                .records = in->records.bytes,
+                                .purged_below = purged.has_retention ? purged.below : -1,
+                                .purge_count = purged.count,
+                                .delete_retention_ms = purged.delete_retention_ms,
+                                .age_ms = kclient_now_ms() - asked_ms};
+    (void)kp_tag_get_wall_clock(&in->unknown_tags, &r.source_now);
+    return r;
+}
+
+static enum mirror_step take_response(struct fetcher *f, const struct mirror_response *r)
+{
+    struct mirror_move move = mirror_on_fetch(&f->at, r, group_wall_ms(), &f->a->err);
+    return move.step == MIRROR_STEP_APPEND ? take_records(f, &move, r->high_watermark) : move.step;
+}
+
 static enum mirror_step fetch(struct fetcher *f)
 {
+    struct mirror_response r;
+    if (prefetch_answer(f->run, f->index, mirror_fetch_offset(&f->at), &r))
+        return take_response(f, &r);
     struct kp_fetch_response response;
     int64_t sent_ms = kclient_now_ms();
     int err = send_fetch(f, &response);
@@ -206,19 +233,8 @@ static enum mirror_step fetch(struct fetcher *f)
         (void)err_set(&f->a->err, ERR_AGAIN, "%s", END_NOT_AVAILABLE);
         return MIRROR_STEP_RETRY;
     }
-    struct kp_purged purged = kp_tag_get_purged(&p->unknown_tags);
-    struct mirror_response r = {.error = p->error_code,
-                                .diverging = p->diverging_epoch.epoch >= 0,
-                                .high_watermark = p->high_watermark,
-                                .log_start = p->log_start_offset,
-                                .records = p->records.bytes,
-                                .purged_below = purged.has_retention ? purged.below : -1,
-                                .purge_count = purged.count,
-                                .delete_retention_ms = purged.delete_retention_ms,
-                                .age_ms = kclient_now_ms() - sent_ms};
-    (void)kp_tag_get_wall_clock(&p->unknown_tags, &r.source_now);
-    struct mirror_move move = mirror_on_fetch(&f->at, &r, group_wall_ms(), &f->a->err);
-    return move.step == MIRROR_STEP_APPEND ? take_records(f, &move, r.high_watermark) : move.step;
+    r = backup_response_of(p, sent_ms);
+    return take_response(f, &r);
 }
 
 static int list_offset(struct fetcher *f, int64_t timestamp, int16_t *error, log_offset *offset)
@@ -244,8 +260,12 @@ static enum mirror_step ask(struct fetcher *f, enum mirror_step asked)
 {
     int16_t error = KE_NONE;
     log_offset offset = -1;
-    int err =
-        list_offset(f, asked == MIRROR_STEP_ASK_START ? OFFSET_EARLIEST : OFFSET_LATEST, &error, &offset);
+    int err = 0;
+    if (asked == MIRROR_STEP_ASK_START && prefetch_knows_start(f->run, f->index, mirror_fetch_offset(&f->at)))
+        offset = f->live->start;
+    else
+        err =
+            list_offset(f, asked == MIRROR_STEP_ASK_START ? OFFSET_EARLIEST : OFFSET_LATEST, &error, &offset);
     return err != 0 ? on_failure(f, err)
                     : mirror_on_offset(&f->at, asked, error, offset, group_wall_ms(), &f->a->err);
 }
@@ -287,6 +307,7 @@ static void name_partition(struct fetcher *f)
 
 static void find_leader(struct fetcher *f, int64_t *since_ms)
 {
+    prefetch_forget(f->run, f->index);
     if (!admin_retry(f->a, since_ms)) {
         name_partition(f);
         f->status = admin_refused(f->a, "%s", f->a->err.text);

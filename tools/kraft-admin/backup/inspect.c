@@ -7,6 +7,7 @@ struct inspection {
     struct admin *a;
     struct object_store *store;
     struct transfer transfers[TRANSFERS];
+    struct file_list_reader *lists;
     json_t *verdicts; // for the key of each file that was read, whether it is intact
     size_t flaws;     // found so far; a shared file counts each time
     json_t *rows;
@@ -85,6 +86,7 @@ static int add_row(struct inspection *n, const struct snapshot_name *name)
     struct snapshot s;
     size_t before = n->flaws;
     int err = snapshot_open(&s, n->store, name, &n->a->err);
+    snapshot_share_lists(&s, n->lists);
     bool has_expired = err == ERR_NOTFOUND && !args_flag(&n->a->args, "at");
     err = has_expired ? 0 : count_flaw(n, err);
     if (err == 0 && n->verdicts)
@@ -111,6 +113,7 @@ static int inspect(struct admin *a, bool verifies)
     struct snapshot_list list = {0};
     int status = backup_open_location(a, &n.store);
     status = status != ADMIN_OK ? status : backup_find_snapshots(a, n.store, NULL, &list);
+    n.lists = file_list_reader_open(n.store);
     for (size_t i = list.count; status == ADMIN_OK && i-- > 0;)
         status = backup_status(a, add_row(&n, &list.names[i]));
     if (status == ADMIN_OK)
@@ -120,6 +123,7 @@ static int inspect(struct admin *a, bool verifies)
                                   "location. The next backup then copies what is missing anew");
     for (unsigned i = 0; i < TRANSFERS; i++)
         transfer_fini(&n.transfers[i]);
+    file_list_reader_release(n.lists);
     store_close(n.store);
     mem_free(list.names);
     json_decref(n.verdicts);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Keys, listings and sealed JSON.
+// Keys, listings, sealed JSON and its compression.
 #include "tools/kraft-admin/backup/location.h"
 
 #include <inttypes.h>
@@ -7,9 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "core/base/assert.h"
+#include "core/record/codec.h"
 #include "core/record/crc32c.h"
 
-#define FORMAT 1
 #define SEAL ",\n\"crc32c\":\"%08" PRIx32 "\"}\n"
 
 struct location_key location_key(const char *format, ...)
@@ -58,9 +59,9 @@ static int add_cb(const char *bytes, size_t len, void *out)
     return 0;
 }
 
-void location_begin_json(const json_t *members, struct strbuf *out)
+void location_begin_json(enum location_format format, const json_t *members, struct strbuf *out)
 {
-    strbuf_printf(out, "{\"format\":%d,", FORMAT);
+    strbuf_printf(out, "{\"format\":%d,", (int)format);
     (void)json_dump_callback(members, add_cb, out, JSON_COMPACT | JSON_EMBED);
 }
 
@@ -78,7 +79,41 @@ int location_unseal(struct slice text, json_t **out, struct errmsg *why)
     *out = is_intact ? json_loadb((const char *)text.data, text.len, JSON_ALLOW_NUL, NULL) : NULL;
     if (!*out)
         return err_set(why, ERR_CORRUPT, "its manifest is damaged");
-    if (json_integer_value(json_object_get(*out, "format")) > FORMAT)
+    if (json_integer_value(json_object_get(*out, "format")) > LOCATION_FORMAT_SHARED)
         return err_set(why, ERR_UNSUPPORTED, "a later release has written it; use that one's kraft-admin");
     return 0;
+}
+
+struct text_sink {
+    struct codec_sink sink; // first, so that pointers convert
+    struct strbuf *out;
+};
+
+static int write_cb(struct codec_sink *sink, const uint8_t *data, size_t len)
+{
+    strbuf_add(((struct text_sink *)sink)->out, data, len);
+    return 0;
+}
+
+void location_compress(struct slice text, struct strbuf *out)
+{
+    struct text_sink sink = {{write_cb}, out};
+    struct codec_writer *writer = codec_writer_open(CODEC_ZSTD, CODEC_LEVEL_DEFAULT, &sink.sink, NULL);
+    int err = codec_writer_write(writer, text.data, text.len);
+    err = err != 0 ? err : codec_writer_finish(writer);
+    MUST(err == 0);
+    codec_writer_close(writer);
+}
+
+int location_decompress(struct slice frame, size_t bytes_max, struct strbuf *out)
+{
+    struct codec_reader *reader = codec_reader_open(CODEC_ZSTD, frame, NULL);
+    uint8_t part[16 << 10];
+    size_t got, total = 0;
+    int err;
+    while ((err = codec_reader_read(reader, part, sizeof part, &got)) == 0 && got > 0 &&
+           (total += got) <= bytes_max)
+        strbuf_add(out, part, got);
+    codec_reader_close(reader);
+    return err == 0 && total <= bytes_max ? 0 : ERR_CORRUPT;
 }

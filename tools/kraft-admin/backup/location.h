@@ -8,10 +8,23 @@
 
 #include <jansson.h>
 
+#include "core/base/types.h"
 #include "storage/tier/store.h"
 
 #define LOCATION_JSON_BYTES_MAX ((size_t)256 << 20) // about five million files of a topic
 #define LOCATION_SEAL_BYTES 23
+#define LOCATION_HOUR_MS ((time_ms)3600 * 1000)
+// An expiry deletes no younger file, and takes a younger note for that of a live run.
+#define LOCATION_YOUNG_MS (6 * LOCATION_HOUR_MS)
+// A run relies on that for only so long. The difference allows for clocks, slow puts and late listings.
+#define LOCATION_TRUSTED_MS (3 * LOCATION_HOUR_MS)
+
+// An object has the first format that can say what it holds, so that 0.6.0 reads a small location, and
+// refuses any other instead of deleting files that it cannot see.
+enum location_format {
+    LOCATION_FORMAT_PLAIN = 1,
+    LOCATION_FORMAT_SHARED = 2, // it names file lists (file_list.h), or its manifests are compressed
+};
 
 struct location_key {
     char text[STORE_KEY_BYTES];
@@ -25,6 +38,11 @@ int location_list(struct object_store *store, const char *directory, enum store_
                   struct errmsg *why);
 // Deletes an array of keys. False: it has stopped at a refusal, since a locked bucket refuses all.
 bool location_delete(struct object_store *store, const json_t *keys);
+// By the time in a listing, which a store may leave out.
+static inline bool location_is_young(time_ms modified, time_ms now)
+{
+    return modified <= 0 || modified > now - LOCATION_YOUNG_MS;
+}
 // Whether a read has failed because of that object, and not because of the store.
 static inline bool location_is_damage(int err)
 {
@@ -32,9 +50,14 @@ static inline bool location_is_damage(int err)
 }
 
 // A sealed JSON object ends with a line that has the CRC-32C of all bytes before it.
-void location_begin_json(const json_t *members, struct strbuf *out); // on one line; more members may follow
+// It begins with its format and `members` on one line, and more members may follow.
+void location_begin_json(enum location_format format, const json_t *members, struct strbuf *out);
 void location_seal(struct strbuf *out);
 // ERR_CORRUPT, or ERR_UNSUPPORTED for a later format. *out is the caller's in any case.
 int location_unseal(struct slice text, json_t **out, struct errmsg *why);
+
+// Both append to `out`. ERR_CORRUPT: it is no Zstandard frame, or has more than `bytes_max`.
+void location_compress(struct slice text, struct strbuf *out);
+int location_decompress(struct slice frame, size_t bytes_max, struct strbuf *out);
 
 #endif

@@ -280,12 +280,18 @@ static int attempt(struct admin *a, const json_t *names, struct moment *m, bool 
     err = err != 0 ? err : read_groups(&t);
     err = err != 0 ? err : read_offsets(&t, OFFSET_LATEST);
     err = release(&t, err);
-    int64_t held_ms = kclient_now_ms() - began_ms;
+    int64_t held_ms = t.hold_id != 0 ? kclient_now_ms() - began_ms : 0;
+    m->held_ms = held_ms < HOLD_MS_MAX ? (int)held_ms : HOLD_MS_MAX;
     if (err == 0)
         positions_take(&t.brokers, &t.groups, m->positions, m->left_out, m->failed);
-    else if (t.hold_id != 0)
-        sleep_ms(REST_FACTOR * (held_ms < HOLD_MS_MAX ? (int)held_ms : HOLD_MS_MAX));
+    else
+        moment_rest(m);
     return err;
+}
+
+void moment_rest(const struct moment *m)
+{
+    sleep_ms(REST_FACTOR * m->held_ms);
 }
 
 int moment_take(struct admin *a, const json_t *names, struct moment *m)

@@ -25,6 +25,7 @@ void series_free(struct series *list)
         json_decref(list->configs);
         json_decref(list->defaults);
         json_decref(list->groups);
+        json_decref(list->lists);
         mem_free(list->partitions);
         mem_free(list->damage);
         mem_free(list->topic);
@@ -53,6 +54,14 @@ int64_t series_partition_bytes(const struct series_partition *p)
     for (size_t i = 0; i < p->files_count; i++)
         bytes += p->files[i].bytes;
     return bytes;
+}
+
+bool series_has_transactions(const struct series *s)
+{
+    for (int32_t i = 0; i < s->partitions_count; i++)
+        if (s->partitions[i].transactions_end > s->partitions[i].live_start)
+            return true;
+    return false;
 }
 
 json_t *series_time(time_ms ms, bool with_ms)

@@ -20,6 +20,7 @@ struct series_file {
     log_offset base, end; // of its first batch, and after its last
     uint32_t run, bytes, crc;
     int64_t records; // without markers
+    uint32_t list;   // which of the series' file lists has it, from 1 on; 0: only the manifest
 };
 
 struct series_partition {
@@ -34,6 +35,7 @@ struct series_partition {
     size_t open_count;
     struct series_file *files; // by offset
     size_t files_count;
+    log_offset transactions_end;             // after the last batch of a transaction; 0 if it has had none
     log_offset unjoined_start, unjoined_end; // older manifests have records here that `files` lacks
 };
 
@@ -52,6 +54,7 @@ struct series {
     json_t *configs;  // those that are set on the topic
     json_t *defaults; // the others that applied; NULL in a manifest of 0.5.0
     json_t *groups;   // for each name an array of {partition, offset, metadata or share}
+    json_t *lists;    // the names of its file lists (file_list.h), the oldest first; may be NULL
     struct series_partition *partitions;
     int32_t partitions_count;
 };
@@ -72,13 +75,20 @@ void series_free(struct series *list); // with the older ones; NULL is allowed
 void series_grow(struct series *s, int32_t partitions);
 void series_add_file(struct series_partition *p, struct series_file file);
 int64_t series_partition_bytes(const struct series_partition *p);
-json_t *series_time(time_ms ms, bool with_ms); // as ISO 8601 text, or null
+bool series_has_transactions(const struct series *s); // among the records that its topic still had
+json_t *series_time(time_ms ms, bool with_ms);        // as ISO 8601 text, or null
 // Its figures, for the output of a command.
 json_t *series_row(const struct series *s);
 
 // ---- series_manifest.c
+struct file_list_reader;
 void series_encode(const struct series *s, struct strbuf *out);
-struct series *series_decode(const char *topic, int number, struct slice text); // may have `damage`
+// Reads the file lists too. *out may have `damage`, and is NULL after an error of the store.
+int series_decode(struct file_list_reader *lists, const char *topic, int number, struct slice text,
+                  struct series **out, struct errmsg *why);
+// Appends the file whose other numbers are in `text`: its run, bytes, CRC-32C and records.
+// False: they are not valid.
+bool series_take_file(struct series_partition *p, log_offset base, log_offset end, struct slice text);
 
 // ---- series_range.c: which of a partition's files a manifest lists
 

@@ -7,8 +7,15 @@
 #include "core/base/base64.h"
 #include "core/base/mem.h"
 #include "core/metadata/private_state.h"
+#include "tools/kraft-admin/backup/file_list.h"
 
 #define OFFSET_MAX (INT64_MAX - (int64_t)INT32_MAX)
+
+// What a manifest without "transactions_end" says, as those of 0.6.0 do.
+static log_offset implied_transactions_end(const struct series_partition *p)
+{
+    return p->open_count > 0 || (p->files_count > 0 && batch_is_transactional(p->last)) ? p->end : 0;
+}
 
 // ---- writing
 
@@ -22,12 +29,20 @@ static void add_partition(const struct series_partition *p, struct strbuf *out)
                   p->start, p->end, p->next, p->records, p->oldest, last);
     for (size_t i = 0; i < p->open_count; i++)
         strbuf_printf(out, "%s%" PRId64, i > 0 ? "," : "", p->open[i]);
-    strbuf_printf(out, "],\"live_start\":%" PRId64 ",\"earlier_bytes\":%" PRId64 ",\"files\":[",
-                  p->live_start, p->earlier_bytes);
-    for (size_t i = 0; i < p->files_count; i++) {
+    strbuf_printf(out, "],\"live_start\":%" PRId64 ",\"earlier_bytes\":%" PRId64, p->live_start,
+                  p->earlier_bytes);
+    if (p->transactions_end != implied_transactions_end(p))
+        strbuf_printf(out, ",\"transactions_end\":%" PRId64, p->transactions_end);
+    size_t shared = 0;
+    while (shared < p->files_count && p->files[shared].list > 0)
+        shared++;
+    if (shared > 0)
+        strbuf_printf(out, ",\"shared_files\":%zu", shared);
+    strbuf_add_str(out, ",\"files\":[");
+    for (size_t i = shared; i < p->files_count; i++) {
         const struct series_file *f = &p->files[i];
         strbuf_printf(out, "%s\n\"%" PRId64 " %" PRId64 " %" PRIu32 " %" PRIu32 " %" PRIu32 " %" PRId64 "\"",
-                      i > 0 ? "," : "", f->base, f->end, f->run, f->bytes, f->crc, f->records);
+                      i > shared ? "," : "", f->base, f->end, f->run, f->bytes, f->crc, f->records);
     }
     strbuf_add_str(out, "]}");
 }
@@ -41,7 +56,10 @@ void series_encode(const struct series *s, struct strbuf *out)
         json_pack("{s:s, s:s, s:s, s:I, s:i, s:O, s:O, s:O}", "topic", s->topic, "series_id", id, "topic_id",
                   topic_id, "taken_ms", (json_int_t)s->taken, "replication_factor", s->replication_factor,
                   "configs", s->configs, "defaults", s->defaults, "groups", s->groups);
-    location_begin_json(head, out);
+    bool has_lists = json_array_size(s->lists) > 0;
+    if (has_lists)
+        json_object_set(head, "lists", s->lists);
+    location_begin_json(has_lists ? LOCATION_FORMAT_SHARED : LOCATION_FORMAT_PLAIN, head, out);
     json_decref(head);
     strbuf_add_str(out, ",\n\"partitions\":[");
     for (int32_t i = 0; i < s->partitions_count; i++) {
@@ -54,10 +72,8 @@ void series_encode(const struct series *s, struct strbuf *out)
 
 // ---- reading
 
-static bool read_file(struct series_partition *p, const json_t *entry)
+bool series_take_file(struct series_partition *p, log_offset base, log_offset end, struct slice text)
 {
-    struct slice text = slice_of(json_string_value(entry), json_string_length(entry));
-    log_offset base = private_state_take_number(&text), end = private_state_take_number(&text);
     int64_t run = private_state_take_number(&text), bytes = private_state_take_number(&text);
     int64_t crc = private_state_take_number(&text), records = private_state_take_number(&text);
     if (base < (p->files_count > 0 ? p->files[p->files_count - 1].end : 0) || end <= base || run < 0 ||
@@ -65,9 +81,16 @@ static bool read_file(struct series_partition *p, const json_t *entry)
         return false;
     if (records < 0 || records > end - base) // 0.5.0 did not count them
         records = end - base;
-    series_add_file(p,
-                    (struct series_file){base, end, (uint32_t)run, (uint32_t)bytes, (uint32_t)crc, records});
+    series_add_file(
+        p, (struct series_file){base, end, (uint32_t)run, (uint32_t)bytes, (uint32_t)crc, records, 0});
     return true;
+}
+
+static bool read_file(struct series_partition *p, const json_t *entry)
+{
+    struct slice text = slice_of(json_string_value(entry), json_string_length(entry));
+    log_offset base = private_state_take_number(&text), end = private_state_take_number(&text);
+    return series_take_file(p, base, end, text);
 }
 
 static bool read_last(struct series_partition *p, const char *text)
@@ -81,15 +104,17 @@ static bool read_last(struct series_partition *p, const char *text)
     return batch_base_offset(bytes) < p->end && batch_next_offset(bytes) == p->end;
 }
 
-static bool read_partition(struct series_partition *p, json_t *in)
+// `lists` has what each file list says of the topic.
+static bool read_partition(struct series_partition *p, json_t *in, const json_t *lists, partition_id index)
 {
-    json_int_t start, end, next, records, oldest, live_start = 0, earlier = 0;
+    json_int_t start, end, next, records, oldest, live_start = 0, earlier = 0, shared = 0, transactions = -1;
     json_t *open, *files;
     const char *last;
-    if (json_unpack(in, "{s:I, s:I, s:I, s:I, s:I, s:s, s:o, s:o, s?I, s?I}", "start", &start, "end", &end,
-                    "next", &next, "records", &records, "oldest_ms", &oldest, "last_batch", &last,
-                    "open_transactions", &open, "files", &files, "live_start", &live_start, "earlier_bytes",
-                    &earlier) != 0 ||
+    if (json_unpack(in, "{s:I, s:I, s:I, s:I, s:I, s:s, s:o, s:o, s?I, s?I, s?I, s?I}", "start", &start,
+                    "end", &end, "next", &next, "records", &records, "oldest_ms", &oldest, "last_batch",
+                    &last, "open_transactions", &open, "files", &files, "live_start", &live_start,
+                    "earlier_bytes", &earlier, "shared_files", &shared, "transactions_end",
+                    &transactions) != 0 ||
         live_start > next || earlier < 0 || start < 0 || end < start || next < end || next > OFFSET_MAX ||
         records < 0 || records > end)
         return false;
@@ -103,10 +128,15 @@ static bool read_partition(struct series_partition *p, json_t *in)
                                    .open = mem_calloc(json_array_size(open), sizeof *p->open)};
     for (; p->open_count < json_array_size(open); p->open_count++)
         p->open[p->open_count] = json_integer_value(json_array_get(open, p->open_count));
+    if (!file_list_take(lists, index, shared, p))
+        return false;
     for (size_t i = 0; i < json_array_size(files); i++)
         if (!read_file(p, json_array_get(files, i)))
             return false;
-    return p->files_count == 0 ? start == end : p->files[p->files_count - 1].end == end && read_last(p, last);
+    if (p->files_count == 0 ? start != end : p->files[p->files_count - 1].end != end || !read_last(p, last))
+        return false;
+    p->transactions_end = transactions >= 0 ? transactions : implied_transactions_end(p);
+    return true;
 }
 
 static bool are_configs(json_t *configs)
@@ -141,7 +171,7 @@ static bool has_valid_groups(const struct series *s)
     return true;
 }
 
-static bool read_manifest(struct series *s, json_t *in)
+static bool read_manifest(struct series *s, json_t *in, const json_t *lists)
 {
     const char *topic, *id, *topic_id;
     json_int_t taken;
@@ -159,27 +189,37 @@ static bool read_manifest(struct series *s, json_t *in)
     s->configs = json_incref(configs);
     s->defaults = json_incref(json_object_get(in, "defaults"));
     s->groups = json_incref(groups);
+    s->lists = json_incref(json_object_get(in, "lists"));
     series_grow(s, (int32_t)json_array_size(partitions));
     for (int32_t i = 0; i < s->partitions_count; i++)
-        if (!read_partition(&s->partitions[i], json_array_get(partitions, (size_t)i)))
+        if (!read_partition(&s->partitions[i], json_array_get(partitions, (size_t)i), lists, i))
             return false;
     return are_configs(s->configs) && are_configs(s->defaults) && has_valid_groups(s);
 }
 
-struct series *series_decode(const char *topic, int number, struct slice text)
+int series_decode(struct file_list_reader *lists, const char *topic, int number, struct slice text,
+                  struct series **out, struct errmsg *why)
 {
-    struct series *s = series_new(topic, number);
     struct errmsg flaw;
-    json_t *in;
+    json_t *in, *listed = json_array();
     int err = location_unseal(text, &in, &flaw);
-    if (err == 0 && !read_manifest(s, in))
+    int failure = err == 0 ? file_list_read(lists, json_object_get(in, "lists"), topic, listed, &flaw) : 0;
+    struct series *s = series_new(topic, number);
+    err = err != 0 ? err : failure;
+    if (err == 0 && !read_manifest(s, in, listed))
         err = err_set(&flaw, ERR_CORRUPT, "its manifest is not valid, or is that of another topic");
     json_decref(in);
-    if (err != 0) {
+    json_decref(listed);
+    *out = NULL;
+    if (err != 0)
         series_free(s);
+    if (failure != 0 && !location_is_damage(failure))
+        return err_set(why, failure, "%s", flaw.text);
+    if (err != 0) {
         s = series_new(topic, number);
         s->damage = mem_strdup(flaw.text);
     }
     s->is_stored = true;
-    return s;
+    *out = s;
+    return 0;
 }

@@ -6,7 +6,7 @@
 // The start of a compacted log never rises, so only a new copy gets rid of replaced records. One is made each
 // time the files have doubled, which at most triples what is uploaded.
 #define COMPACTED_RUNS_MIN 48
-// A slow log that keeps its records gets a small file from every run, and every manifest lists them all.
+// A slow log that keeps its records gets a small file from every run, and a restore reads them all.
 #define SMALL_FILES_MAX 1024
 #define SMALL_FILE_BYTES (64 << 10)
 
@@ -24,6 +24,7 @@ static void empty_at(struct series_partition *p, log_offset offset)
     p->start = p->end = p->next = offset;
     p->files_count = p->open_count = 0;
     p->oldest = -1;
+    p->transactions_end = 0;
 }
 
 void series_trim(struct series_partition *p)

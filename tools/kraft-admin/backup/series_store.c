@@ -4,6 +4,8 @@
 
 #include <inttypes.h>
 
+#include "tools/kraft-admin/backup/file_list.h"
+
 #define FILE_NAME "%" PRId64 "/%020" PRId64 ".%" PRIu32 ".log"
 
 // No key begins with a dot, so such a name gets an underscore, and so does one that has an underscore there.
@@ -81,7 +83,10 @@ int series_read(struct object_store *store, const char *key, struct series **out
     struct series_object o = series_parse_key(key);
     struct strbuf text = {0};
     int err = store_get(store, key, LOCATION_JSON_BYTES_MAX, &text, NULL, why);
-    *out = err == 0 ? series_decode(o.topic.text, o.number, strbuf_slice(&text)) : NULL;
+    struct file_list_reader *lists = file_list_reader_open(store);
+    *out = NULL;
+    err = err != 0 ? err : series_decode(lists, o.topic.text, o.number, strbuf_slice(&text), out, why);
+    file_list_reader_release(lists);
     strbuf_fini(&text);
     return err;
 }

@@ -11,6 +11,7 @@
 
 #define HEAD_WINDOW_BYTES ((uint64_t)32 << 10)
 #define WINDOW_BYTES ((uint64_t)1 << 20) // so that small manifests share a request
+#define FRAME_BYTES ((size_t)128 << 10)  // of manifests, before their compression
 
 // ---- names
 
@@ -109,6 +110,14 @@ static bool is_head(json_t *head)
             number > SERIES_NUMBER_MAX || at < 0 || (uint64_t)bytes > LOCATION_JSON_BYTES_MAX)
             return false;
     }
+    json_t *frames = json_object_get(head, "frames");
+    for (size_t i = 0; i < json_array_size(frames); i++) {
+        json_int_t plain, compressed;
+        if (json_unpack(json_array_get(frames, i), "[II]", &plain, &compressed) != 0 ||
+            (uint64_t)plain > FRAME_BYTES + LOCATION_JSON_BYTES_MAX ||
+            (uint64_t)compressed > LOCATION_JSON_BYTES_MAX)
+            return false;
+    }
     return json_is_object(topics) && are_texts(json_object_get(head, "selection")) &&
            are_texts(json_object_get(head, "left_out")) && are_texts(json_object_get(head, "failed"));
 }
@@ -131,7 +140,7 @@ static int read_head(struct snapshot *s, struct slice *text, struct errmsg *why)
 int snapshot_open(struct snapshot *s, struct object_store *store, const struct snapshot_name *name,
                   struct errmsg *why)
 {
-    *s = (struct snapshot){.store = store, .name = *name};
+    *s = (struct snapshot){.store = store, .name = *name, .lists = file_list_reader_open(store)};
     struct slice text;
     json_t *head = NULL;
     int err = read_head(s, &text, why);
@@ -154,7 +163,49 @@ void snapshot_close(struct snapshot *s)
 {
     json_decref(s->head);
     mem_free(s->window);
+    file_list_reader_release(s->lists);
     strbuf_fini(&s->manifests);
+    strbuf_fini(&s->frames);
+}
+
+void snapshot_share_lists(struct snapshot *s, struct file_list_reader *lists)
+{
+    file_list_reader_release(s->lists);
+    s->lists = file_list_reader_acquire(lists);
+}
+
+// Reads the frame that has a position. A damaged one gives as much as it can, and the seals judge that.
+static int read_frame(struct snapshot *s, uint64_t at, struct errmsg *why)
+{
+    const json_t *frames = json_object_get(s->head, "frames"), *frame;
+    uint64_t stored_at = s->head_bytes;
+    strbuf_clear(&s->manifests);
+    s->manifests_at = 0;
+    for (size_t i = 0; (frame = json_array_get(frames, i)); i++) {
+        uint64_t plain = (uint64_t)json_integer_value(json_array_get(frame, 0));
+        uint64_t compressed = (uint64_t)json_integer_value(json_array_get(frame, 1));
+        if (at < s->manifests_at + plain) {
+            struct slice stored;
+            int err = read_part(s, stored_at, compressed, &stored, why);
+            if (err == 0)
+                (void)location_decompress(stored, plain, &s->manifests);
+            return err;
+        }
+        s->manifests_at += plain;
+        stored_at += compressed;
+    }
+    return 0;
+}
+
+// As read_part, by the position of a manifest.
+static int read_manifest(struct snapshot *s, uint64_t at, uint64_t len, struct slice *out, struct errmsg *why)
+{
+    if (!json_object_get(s->head, "frames"))
+        return read_part(s, s->head_bytes + at, len, out, why);
+    int err = at < s->manifests_at || at >= s->manifests_at + s->manifests.len ? read_frame(s, at, why) : 0;
+    uint64_t skipped = smaller(at - s->manifests_at, s->manifests.len);
+    *out = slice_of(strbuf_text(&s->manifests) + skipped, smaller(len, s->manifests.len - skipped));
+    return err;
 }
 
 int snapshot_read_topic(struct snapshot *s, const char *topic, struct series **out, struct errmsg *why)
@@ -164,11 +215,10 @@ int snapshot_read_topic(struct snapshot *s, const char *topic, struct series **o
     *out = NULL;
     if (json_unpack(json_object_get(s->topics, topic), "[III]", &number, &at, &bytes) != 0)
         return 0;
-    int err = read_part(s, s->head_bytes + (uint64_t)at, (uint64_t)bytes, &text, why);
-    if (err == 0) {
-        *out = series_decode(topic, (int)number, text);
+    int err = read_manifest(s, (uint64_t)at, (uint64_t)bytes, &text, why);
+    err = err != 0 ? err : series_decode(s->lists, topic, (int)number, text, out, why);
+    if (err == 0)
         (*out)->snapshot = s->name.number;
-    }
     return err;
 }
 
@@ -223,7 +273,11 @@ json_t *snapshot_row(const struct snapshot *s)
 void snapshot_begin(struct snapshot *s, struct object_store *store, const struct snapshot_name *name,
                     json_t *head)
 {
-    *s = (struct snapshot){.store = store, .name = *name, .head = head, .topics = json_object()};
+    *s = (struct snapshot){.store = store,
+                           .name = *name,
+                           .head = head,
+                           .topics = json_object(),
+                           .format = LOCATION_FORMAT_PLAIN};
     json_object_set_new(head, "topics", s->topics);
 }
 
@@ -232,15 +286,34 @@ static void add_to(json_t *head, const char *key, int64_t amount)
     json_object_set_new(head, key, json_integer(json_integer_value(json_object_get(head, key)) + amount));
 }
 
+static void end_frame(struct snapshot *s)
+{
+    size_t before = s->frames.len;
+    location_compress(strbuf_slice(&s->manifests), &s->frames);
+    if (!json_object_get(s->head, "frames"))
+        json_object_set_new(s->head, "frames", json_array());
+    json_array_append_new(
+        json_object_get(s->head, "frames"),
+        json_pack("[II]", (json_int_t)s->manifests.len, (json_int_t)(s->frames.len - before)));
+    s->manifests_at += s->manifests.len;
+    strbuf_clear(&s->manifests);
+    s->format = LOCATION_FORMAT_SHARED;
+}
+
 int snapshot_add_topic(struct snapshot *s, struct series *series, struct errmsg *why)
 {
     struct strbuf text = {0};
     series_encode(series, &text);
     size_t bytes = text.len;
     json_object_set_new(s->topics, series->topic,
-                        json_pack("[iII]", series->number, (json_int_t)s->manifests.len, (json_int_t)bytes));
+                        json_pack("[iII]", series->number, (json_int_t)(s->manifests_at + s->manifests.len),
+                                  (json_int_t)bytes));
     strbuf_add(&s->manifests, text.data, bytes);
     strbuf_fini(&text);
+    if (s->manifests.len >= FRAME_BYTES)
+        end_frame(s);
+    if (json_array_size(series->lists) > 0)
+        s->format = LOCATION_FORMAT_SHARED;
     series_narrow(series);
     for (int32_t i = 0; i < series->partitions_count; i++) {
         add_to(s->head, "records", series->partitions[i].records);
@@ -256,7 +329,7 @@ static int put_sealed(const struct snapshot *s, const char *folder, const json_t
 {
     struct strbuf text = {0};
     struct rope body;
-    location_begin_json(members, &text);
+    location_begin_json(s->format, members, &text);
     location_seal(&text);
     rope_init(&body);
     rope_add_static(&body, strbuf_slice(&text));
@@ -277,7 +350,10 @@ int snapshot_store(struct snapshot *s, const json_t *access, struct errmsg *why)
     (void)umask(mask);
     if (err != 0)
         return err;
-    err = put_sealed(s, SNAPSHOT_FOLDER, s->head, strbuf_slice(&s->manifests), why);
+    if (s->frames.len > 0 && s->manifests.len > 0)
+        end_frame(s);
+    err = put_sealed(s, SNAPSHOT_FOLDER, s->head,
+                     strbuf_slice(s->frames.len > 0 ? &s->frames : &s->manifests), why);
     s->is_in_doubt = err == ERR_AGAIN || err == ERR_TIMEOUT || err == ERR_IO;
     return err;
 }

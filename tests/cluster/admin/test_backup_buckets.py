@@ -1,0 +1,215 @@
+# SPDX-License-Identifier: Apache-2.0
+"""kraft-admin backup in buckets that lock, keep versions or list late, and the file lists that snapshots share."""
+import subprocess
+import time
+
+import kraft
+import pytest
+import releases
+import s3_mock
+import sites
+from backups import Backup, filled, in_bucket, trim
+
+HOUR = 3600
+
+
+@pytest.fixture(scope='module')
+def site():
+    with kraft.Cluster() as cluster:
+        yield sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+
+
+@pytest.fixture
+def s3():
+    with s3_mock.S3Mock() as mock:
+        yield mock
+
+
+@pytest.fixture
+def backup(site, s3, tmp_path):
+    return Backup(site, *in_bucket(s3, tmp_path))
+
+
+def let_pass(s3, hours):
+    s3.modified = {key: stored - hours * HOUR for key, stored in s3.modified.items()}
+
+
+def key_of(handler):
+    return handler.path.split('/', 2)[-1]
+
+
+def keys(s3, part):
+    return {key for key in s3.keys() if part in key}
+
+
+def lock(s3, hours, code='RetentionPolicyNotMet'):
+    def refuse(handler):
+        if time.time() - s3.modified.get(key_of(handler), 0) < hours * HOUR:
+            raise s3_mock.Refusal(403, code)
+    s3.intercept(refuse, method='DELETE')
+
+
+def replace_records(site, topic):
+    trim(site, topic, site.write(topic, b'v')[0])
+
+
+@pytest.mark.parametrize(('hours', 'step', 'keep'), [(12, 5, 1), (9 * 24, 72, 4)])
+def test_a_locked_bucket_loses_what_no_lock_holds(backup, s3, site, hours, step, keep):
+    """A run can delete neither its note nor its partial manifest. Every third one fails without a snapshot."""
+    topic = f'locked{keep}'
+    filled(site, topic)
+    lock(s3, hours)
+    stored = []
+    for run in range(12):
+        replace_records(site, topic)
+        backup.create(topic)
+        stored.append(set(s3.keys()))
+        if run % 3 == 2:
+            s3.fail(507, 'Full', method='PUT', pattern='_snapshots', times=1)
+            backup.run('create', topic, status=1)
+        result = backup.run('expire', '--keep-last', str(keep))
+        assert 'the files stay' not in backup.said
+        let_pass(s3, step)
+    assert not stored[1] & set(s3.keys()) and (result['locked_snapshots'] > 0) == (hours > step * keep)
+    assert len(backup.run('verify')) == result['kept']
+
+
+def test_a_missing_right_to_delete_fails_the_expiry(backup, s3, site):
+    filled(site, 'denied', b'v')
+    for _ in range(2):
+        backup.create('denied')
+    lock(s3, 1, 'AccessDenied')
+    backup.run('expire', '--keep-last', '1', status=1)
+    assert 's3:DeleteObject' in backup.said
+
+
+@pytest.mark.parametrize('is_resumed', [False, True])
+def test_a_snapshot_that_is_listed_late_keeps_its_files(backup, s3, site, is_resumed):
+    """A resumed run has files that are no longer young."""
+    topic = f'late{is_resumed:d}'
+    filled(site, topic, b'a')
+    backup.create(topic)
+    site.write(topic, b'b')
+    if is_resumed:
+        s3.fail(507, 'Full', method='PUT', pattern='_snapshots', times=1)
+        backup.run('create', topic, status=1)
+        partial, = keys(s3, '.partial')
+        number, written, rest = partial.split('.', 2)
+        older = f'{number}.{int(written) - 7000 * HOUR}.{rest}'
+        s3.objects[older], s3.modified[older] = s3.objects.pop(partial), time.time()
+    let_pass(s3, 7)
+    backup.create(topic)
+    late = max(keys(s3, '_snapshots'))
+    snapshot = s3.objects.pop(late)
+    assert backup.run('expire', '--keep-last', '1')['young_files'] == (not is_resumed)
+    s3.objects[late] = snapshot
+    let_pass(s3, 7)
+    backup.run('expire', '--keep-last', '1')
+    assert site.values(backup.restore_at(topic)) == ['a', 'b'] and not keys(s3, '.partial')
+
+
+def test_the_expiry_says_when_a_bucket_keeps_versions(backup, s3, site):
+    filled(site, 'versioned', b'v')
+    for _ in range(3):
+        backup.create('versioned')
+    assert backup.run('expire', '--keep-last', '2')['kept_versions'] == 0 and 'version' not in backup.said
+    s3.intercept(lambda handler: (*s3.answer(handler)[:2], {'x-amz-delete-marker': 'true'}), method='DELETE')
+    assert backup.run('expire', '--keep-last', '1')['kept_versions'] == 1 and 'noncurrent versions' in backup.said
+
+
+def test_a_run_names_a_shared_file_whose_object_lock_has_lapsed(backup, s3, site):
+    def tell_lock(handler):
+        status, body, headers = s3.answer(handler)
+        until = time.strftime('%FT%T.000Z', time.gmtime(s3.modified.get(key_of(handler), 0) + 24 * HOUR))
+        return status, body, headers | {'x-amz-object-lock-retain-until-date': until}
+    filled(site, 'lapsed', b'old')
+    s3.intercept(tell_lock, method='GET')
+    backup.create('lapsed')
+    oldest, = keys(s3, '.log')
+    for has_lapsed in False, True:
+        let_pass(s3, 20)
+        site.write('lapsed', b'new')
+        backup.create('lapsed')
+        assert (oldest.partition('/')[2] in backup.said) == has_lapsed
+    trim(site, 'lapsed', 1)
+    backup.create('lapsed')
+    assert 'has lapsed' not in backup.said
+
+
+def test_an_expiry_counts_shared_files_that_are_older_than_the_lock(backup, s3, site):
+    filled(site, 'outlived', b'old')
+    lock(s3, 24)
+    counts = []
+    for _ in range(3):
+        backup.create('outlived')
+        let_pass(s3, 10)
+        counts.append(backup.run('expire', '--keep-last', '9')['unprotected_files'])
+    assert counts == [0, 0, 1] and 'needs 1 file of that age' in backup.said
+
+
+@pytest.mark.parametrize(('status', 'code', 'passes'), [(400, 'IDPCommunicationError', True), (503, 'Busy', True), (403, 'AccessDenied', False)])
+@pytest.mark.parametrize('is_renewal', [False, True])
+def test_a_lookup_of_credentials_is_repeated_if_its_failure_may_pass(backup, s3, site, tmp_path, status, code, passes, is_renewal):
+    topic = f'lookup{status}{is_renewal:d}'
+    filled(site, topic, b'v')
+    (key, (secret, _)), = s3.credentials.items()
+    issued = f'<R><Credentials>{s3_mock.elements(AccessKeyId=key, SecretAccessKey=secret)}</Credentials></R>'.encode()
+    if is_renewal:
+        s3.intercept(lambda _: (200, issued, {}), method='POST', times=1)
+        s3.fail(400, 'ExpiredToken', method='PUT', times=2)
+    s3.fail(status, code, method='POST', times=1)
+    s3.intercept(lambda _: (200, issued, {}), method='POST')
+    settings = {name: value for name, value in s3.settings().items() if 'access.key' not in name} | {
+        'kraft.store.credentials.lookup': 'web-identity', 'kraft.store.credentials.endpoint.url': s3.endpoint}
+    backup.options[1].write_text(''.join(f'{name}={value}\n' for name, value in settings.items()))
+    (tmp_path / 'token').write_text('token')
+    backup.run('create', topic, status=0 if passes else 1, env={'AWS_ROLE_ARN': 'role', 'AWS_WEB_IDENTITY_TOKEN_FILE': str(tmp_path / 'token')})
+    assert passes or code in backup.said
+
+
+# ---- file lists
+
+def write_to_each(site, topic, partitions, value):
+    for partition in range(partitions):
+        site.write(topic, value, partition=partition)
+
+
+def test_snapshots_share_lists_of_files_and_the_expiry_deletes_unused_ones(site, tmp_path):
+    backup = Backup(site, tmp_path / 'backup')
+    site.create_topic('listed', [[1]] * 40)
+    for run in range(7):
+        write_to_each(site, 'listed', 40, b'%d' % run)
+        backup.create('listed', new_records=40)
+    sizes = [path.stat().st_size for path in sorted(backup.location.glob('_snapshots/*'))]
+    assert max(sizes) < 1.05 * sizes[0]
+    assert len(site.values(backup.restore_at('listed', backup.snapshots()[2]))) == 3 * 40
+    backup.age_files()
+    assert backup.run('expire', '--keep-last', '1')['files'] == 4
+    assert len(site.values(backup.restore('listed'))) == 7 * 40 and backup.run('verify')[0]['intact']
+    damaged = next(backup.location.glob('_lists/*'))
+    damaged.write_bytes(damaged.read_bytes()[:-9])
+    backup.run('verify', status=1)
+    assert f'{damaged} is damaged' in backup.said
+    before = backup.files()
+    backup.run('expire', '--keep-last', '1', status=1)
+    assert backup.files() == before
+    backup.create('listed', series=2, records=7 * 40)
+    backup.run('verify', '--at', 'newest')
+
+
+@pytest.mark.slow
+def test_a_location_of_0_6_goes_on_and_that_release_deletes_none_of_its_files(site, tmp_path):
+    def run_as_0_6(*args):
+        command = [releases.release_tools('0.6.0') / 'kraft-admin', *backup.command(*args), '-b', site.bootstrap]
+        return subprocess.run(command, capture_output=True, text=True, check=False)
+    backup = Backup(site, tmp_path / 'backup')
+    site.create_topic('upgraded', [[1]] * 40)
+    write_to_each(site, 'upgraded', 40, b'old')
+    assert run_as_0_6('create', 'upgraded').returncode == 0
+    write_to_each(site, 'upgraded', 40, b'new')
+    backup.create('upgraded', series=1, new_records=40)
+    backup.age_files()
+    before = backup.files()
+    assert 'a later release' in run_as_0_6('expire', '--keep-last', '1').stderr and backup.files() == before
+    assert [len(site.values(backup.restore_at('upgraded', at))) for at in backup.snapshots()] == [40, 80]
+    assert backup.run('expire', '--keep-last', '1')['snapshots'] == 1 and backup.run('verify')[0]['intact']

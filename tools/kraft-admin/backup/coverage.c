@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+// Fails a run whose snapshot is worth less than its schedule expects, although every step has succeeded.
+//
+// If somebody narrows the rights of the backup's user, topics just vanish from its sight, and only an exit
+// status raises an alert. A comparison with the previous snapshot would raise it once, since that one lacks
+// the topics from then on. So a run looks back as far as the last snapshot whose run has succeeded.
+#include "core/protocol/gen/metadata_request.h"
+#include "tools/kraft-admin/backup/create.h"
+#include "tools/kraft-admin/session/group_client.h"
+#include "tools/kraft-admin/session/names.h"
+
+// What earlier runs of the same command on the same cluster have stored.
+struct coverage {
+    json_t *topics; // as keys
+    bool has_access;
+};
+
+static int read_coverage(const struct backup *b, const json_t *selection, struct coverage *c)
+{
+    const struct snapshot_list *list = &b->archive.snapshots;
+    const char *cluster = b->a->client->cluster_id ? b->a->client->cluster_id : "";
+    bool has_succeeded = false;
+    int err = 0;
+    for (size_t i = 0; err == 0 && !has_succeeded && i < list->count; i++) {
+        struct snapshot s;
+        err = snapshot_open(&s, b->store, &list->names[i], &b->a->err);
+        if (err == 0 && json_equal(json_object_get(s.head, "selection"), selection) &&
+            strcmp(field_text(s.head, "cluster_id"), cluster) == 0) {
+            json_object_update_missing(c->topics, s.topics);
+            c->has_access |= json_is_true(json_object_get(s.head, "has_access"));
+            has_succeeded = snapshot_is_complete(&s);
+        }
+        err = location_is_damage(err) ? 0 : err;
+        snapshot_close(&s);
+    }
+    return err;
+}
+
+// Leaves the topics that the run has not met, and that are not known to be deleted.
+static void drop_explained(const struct backup *b, json_t *topics)
+{
+    for (size_t i = 0; i < b->moment.topics_count; i++)
+        json_object_del(topics, b->moment.topics[i].name);
+    for (size_t i = 0; i < json_array_size(b->lost); i++)
+        json_object_del(topics, names_at(b->lost, i));
+    for (void *it = json_object_iter(topics), *next; it && json_object_size(b->survey.existing) > 0;
+         it = next) {
+        next = json_object_iter_next(topics, it);
+        if (!json_object_get(b->survey.existing, json_object_iter_key(it)))
+            json_object_del(topics, json_object_iter_key(it));
+    }
+}
+
+// By its name, a hidden topic is refused, and a deleted one is unknown.
+static int note_hidden(const struct backup *b, json_t *topics)
+{
+    struct admin *a = b->a;
+    struct kp_metadata_request q = {.topics =
+                                        arena_zalloc(&a->arena, json_object_size(topics) * sizeof *q.topics)};
+    struct kp_metadata_response r;
+    for (void *it = json_object_iter(topics); it; it = json_object_iter_next(topics, it))
+        q.topics[q.topics_count++].name = slice_str(json_object_iter_key(it));
+    int64_t since_ms = 0;
+    int err;
+    do
+        err = admin_call(a, KP_API_METADATA, &q, &r);
+    while (backup_may_pass(err) && admin_retry(a, &since_ms));
+    for (int32_t i = 0; err == 0 && i < r.topics_count; i++)
+        if (r.topics[i].error_code == KE_TOPIC_AUTHORIZATION_FAILED)
+            backup_note(b->failed,
+                        SLICE_FMT " " NOT_BACKED_UP ", since this user may no longer describe it. Give the "
+                                  "right back, or name the topics that the backup is to have",
+                        SLICE_ARG(r.topics[i].name));
+    return err;
+}
+
+static bool lacks_access(const struct backup *b)
+{
+    for (void *it = json_object_iter(b->left_out); it; it = json_object_iter_next(b->left_out, it))
+        if (strstr(json_object_iter_key(it), ACCESS_LEFT_OUT))
+            return true;
+    return false;
+}
+
+// A pattern matches only the topics that the user sees, so no note tells of the others.
+static int note_losses(const struct backup *b, const json_t *selection)
+{
+    if (json_object_size(b->left_out) == 0 && json_array_size(selection) == 0)
+        return 0;
+    struct coverage earlier = {.topics = json_object()};
+    int err = read_coverage(b, selection, &earlier);
+    drop_explained(b, earlier.topics);
+    if (err == 0 && json_object_size(earlier.topics) > 0)
+        err = note_hidden(b, earlier.topics);
+    if (earlier.has_access && lacks_access(b))
+        backup_note(b->failed, "earlier snapshots have users, ACLs or quotas, and this one has not. Give the "
+                               "right back, or name the topics that the backup is to have");
+    json_decref(earlier.topics);
+    return err;
+}
+
+// A mirror copies each partition at its own pace, and the commits of its source wait for no backup here.
+// Nothing in a copy tells whether another partition still lacks a part of the same transaction.
+static void note_copies(const struct backup *b)
+{
+    const struct topic_backup *first = NULL;
+    size_t count = 0;
+    for (const struct topic_backup *t = b->topics; t < b->topics + b->topics_count; t++)
+        if (backup_includes(t) && json_object_get(b->survey.copies, t->name) &&
+            series_has_transactions(t->series) && count++ == 0)
+            first = t;
+    if (first)
+        backup_note(b->failed,
+                    MAY_BE_TORN ", since a mirror copies transactions into %s%s. Back up the mirror's source",
+                    first->name, count > 1 ? " and other topics" : "");
+}
+
+void coverage_check(const struct backup *b, const json_t *selection)
+{
+    note_copies(b);
+    if (note_losses(b, selection) != 0)
+        backup_note(b->failed, "topics of earlier snapshots may be missing: %s", b->a->err.text);
+}
