@@ -83,6 +83,27 @@ def test_a_missing_right_to_delete_fails_the_expiry(backup, s3, site):
     assert 's3:DeleteObject' in backup.said
 
 
+def fail_hours_ago(backup, s3, topic):
+    """Leaves a partial manifest whose name says that it is seven hours old."""
+    s3.fail(507, 'Full', method='PUT', pattern='_snapshots', times=1)
+    backup.run('create', topic, status=1)
+    partial, = keys(s3, '.partial')
+    number, written, rest = partial.split('.', 2)
+    older = f'{number}.{int(written) - 7000 * HOUR}.{rest}'
+    s3.objects[older], s3.modified[older] = s3.objects.pop(partial), time.time()
+
+
+def test_partial_manifests_do_not_pile_up_where_nothing_expires(backup, s3, site):
+    filled(site, 'piled', b'v')
+    fail_hours_ago(backup, s3, 'piled')
+    counts = []
+    for _ in range(3):
+        site.write('piled', b'v')
+        backup.create('piled')
+        counts.append(len(keys(s3, '.partial')))
+    assert counts == [2, 0, 0]
+
+
 @pytest.mark.parametrize('is_resumed', [False, True])
 def test_a_snapshot_that_is_listed_late_keeps_its_files(backup, s3, site, is_resumed):
     """A resumed run has files that are no longer young."""
@@ -91,12 +112,7 @@ def test_a_snapshot_that_is_listed_late_keeps_its_files(backup, s3, site, is_res
     backup.create(topic)
     site.write(topic, b'b')
     if is_resumed:
-        s3.fail(507, 'Full', method='PUT', pattern='_snapshots', times=1)
-        backup.run('create', topic, status=1)
-        partial, = keys(s3, '.partial')
-        number, written, rest = partial.split('.', 2)
-        older = f'{number}.{int(written) - 7000 * HOUR}.{rest}'
-        s3.objects[older], s3.modified[older] = s3.objects.pop(partial), time.time()
+        fail_hours_ago(backup, s3, topic)
     let_pass(s3, 7)
     backup.create(topic)
     late = max(keys(s3, '_snapshots'))

@@ -90,8 +90,10 @@ static int meet_topics(struct backup *b)
     }
     struct series **lists = mem_calloc(json_array_size(names) + 1, sizeof(struct series *));
     int status = archive_read(&b->archive, names, ARCHIVE_NEWEST, lists);
-    for (size_t i = known; i < b->topics_count; i++)
+    for (size_t i = known; i < b->topics_count; i++) {
         b->topics[i].series = lists[i - known];
+        b->topics[i].last_snapshot = lists[i - known] ? lists[i - known]->snapshot : 0;
+    }
     qsort(b->topics, b->topics_count, sizeof *b->topics, compare_topics);
     mem_free(lists);
     json_decref(names);
@@ -274,20 +276,26 @@ static int store_file_lists(const struct backup *b)
 }
 
 // An expiry whose listing still lacks the new snapshot spares only young files. Those of a long or an
-// interrupted run are not young, so their partial manifests stay until an expiry sees the snapshot.
-static bool has_old_partial(const struct topic_backup *t)
+// interrupted run are not young, so their partial manifests stay until an expiry or a run sees the snapshot.
+static void spare_partials(const struct topic_backup *t)
 {
-    for (size_t i = 0; i < json_array_size(t->partials); i++)
-        if (series_parse_key(names_at(t->partials, i)).written < group_wall_ms() - LOCATION_TRUSTED_MS)
-            return true;
-    return false;
+    bool has_old_files = false;
+    for (size_t i = 0; i < json_array_size(t->partials); i++) {
+        struct series_object o = series_parse_key(names_at(t->partials, i));
+        has_old_files |= o.snapshot > t->last_snapshot && o.written < group_wall_ms() - LOCATION_TRUSTED_MS;
+    }
+    for (size_t i = json_array_size(t->partials); has_old_files && i-- > 0;)
+        if (series_parse_key(names_at(t->partials, i)).snapshot > t->last_snapshot)
+            json_array_remove(t->partials, i);
 }
 
 static void remove_partials(const struct backup *b)
 {
-    for (const struct topic_backup *t = b->topics; t < b->topics + b->topics_count; t++)
-        if (backup_includes(t) && !has_old_partial(t) && !location_delete(b->store, t->partials))
+    for (const struct topic_backup *t = b->topics; t < b->topics + b->topics_count; t++) {
+        spare_partials(t);
+        if (backup_includes(t) && !location_delete(b->store, t->partials))
             return;
+    }
 }
 
 // `rows` stays empty unless a snapshot was stored.

@@ -68,6 +68,7 @@ struct topic_backup {
     bool was_overtaken;      // at any moment of this run
     struct live_topic *live; // in the present moment; NULL if that lacks it
     struct series *series;   // NULL if it has none yet
+    int64_t last_snapshot;   // the number of the newest one that has the topic; else 0
     uint32_t id;             // in the keys of new files
     bool compacted;
     int64_t delete_retention_ms;
