@@ -213,6 +213,25 @@ def test_snapshots_share_lists_of_files_and_the_expiry_deletes_unused_ones(site,
     backup.run('verify', '--at', 'newest')
 
 
+def test_a_partial_manifest_that_has_outlasted_its_list_stops_no_expiry(backup, s3, site):
+    """A lock keeps it while the list goes. Then its topic is deleted, so no kept snapshot replaces it any more."""
+    filled(site, 'outlasted-kept')
+    site.create_topic('outlasted', [[1]] * 40)
+    lock(s3, 24)
+    for hours in 10, 15:
+        write_to_each(site, 'outlasted', 40, b'v')
+        backup.run('create', 'outlasted*')
+        let_pass(s3, hours)
+    backup.run('expire', '--keep-last', '1')
+    assert len(keys(s3, '_lists')) == len(keys(s3, '.partial')) == 1
+    site.admin('topics', 'delete', 'outlasted')
+    backup.run('create', 'outlasted*')
+    unused = f'nightly/outlasted/1/0/{9:020}.5.log'
+    s3.objects[unused], s3.modified[unused] = b'of a killed run', time.time() - 30 * HOUR
+    assert backup.run('expire', '--keep-last', '1')['files'] == 1
+    assert [row['intact'] for row in backup.run('verify')] == [True, True]
+
+
 @pytest.mark.slow
 def test_a_location_of_0_6_goes_on_and_that_release_deletes_none_of_its_files(site, tmp_path):
     def run_as_0_6(*args):

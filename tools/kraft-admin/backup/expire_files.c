@@ -162,16 +162,28 @@ static int keep_files(struct sweep *s, const char *key, struct series *series, b
     return err;
 }
 
+// A replaced partial manifest keeps no list, and counts again once the snapshots with its topic have expired.
+// No run can go on from it then. So it needs no file, and taking it for damage would fail every expiry.
+static int read_lone_manifest(struct sweep *s, const char *key)
+{
+    struct series *series;
+    int err = series_read(s->e->store, key, &series, &s->e->a->err);
+    if (err != 0)
+        return err;
+    if (series->damage_err != ERR_NOTFOUND)
+        return keep_files(s, key, series, false);
+    series_free(series);
+    return 0;
+}
+
 static int read_manifest(struct sweep *s, struct object manifest, bool is_newest)
 {
     const struct expiry *e = s->e;
     struct snapshot_name name = {.bytes = (uint64_t)manifest.bytes};
     struct snapshot snapshot;
     struct series *series;
-    if (!snapshot_parse_key(SNAPSHOT_FOLDER, manifest.key, &name)) {
-        int err = series_read(e->store, manifest.key, &series, &e->a->err);
-        return err != 0 ? err : keep_files(s, manifest.key, series, false);
-    }
+    if (!snapshot_parse_key(SNAPSHOT_FOLDER, manifest.key, &name))
+        return read_lone_manifest(s, manifest.key);
     json_object_del(s->unlisted, snapshot_key(SNAPSHOT_ACCESS_FOLDER, &name).text);
     int err = snapshot_open(&snapshot, e->store, &name, &e->a->err);
     snapshot_share_lists(&snapshot, e->lists);

@@ -44,6 +44,7 @@ struct series {
     char *topic;
     int number;        // from 1 on
     char *damage;      // why the manifest is of no use, and nothing below is set; else NULL
+    int damage_err;    // the code of that; ERR_NOTFOUND: one of its file lists is missing
     bool is_stored;    // it has a manifest
     bool is_ambiguous; // another series of the topic has the same number
     int64_t snapshot;  // the number of the one that has this manifest; else 0

@@ -218,6 +218,7 @@ int series_decode(struct file_list_reader *lists, const char *topic, int number,
     if (err != 0) {
         s = series_new(topic, number);
         s->damage = mem_strdup(flaw.text);
+        s->damage_err = err;
     }
     s->is_stored = true;
     *out = s;
