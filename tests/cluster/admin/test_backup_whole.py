@@ -58,7 +58,9 @@ def test_trimmed_records_are_not_counted(site, tmp_path):
     assert [row['records'] for row in backup.run('list')] == [900, 100]
 
 
-def test_runs_fail_for_as_long_as_they_lack_what_a_right_has_hidden(site, tmp_path):
+@pytest.fixture
+def as_alice(site, tmp_path):
+    """A location, a function that changes her rights, and one that runs a backup and returns its exit status."""
     backup, login = Backup(site, tmp_path / 'backup'), sasl.client_file(tmp_path / 'alice', SCRAM)
     site.admin('users', 'set', 'alice', input=sasl.PASSWORDS['alice'])
 
@@ -69,6 +71,12 @@ def test_runs_fail_for_as_long_as_they_lack_what_a_right_has_hidden(site, tmp_pa
         done = kraft.admin(f'{kraft.HOST}:{site[1].ports["USERS"]}', *backup.command('create', *topics), '-F', login, check=False)
         backup.said = done.stderr
         return done.returncode
+    yield backup, change, run
+    change('remove', '')
+
+
+def test_runs_fail_for_as_long_as_they_lack_what_a_right_has_hidden(site, as_alice, tmp_path):
+    backup, change, run = as_alice
     for topic in 'seen-kept', 'seen-lost', 'seen-deleted':
         filled(site, topic, b'v')
         change('add', f'--operation read --operation describe-configs --topic {topic}')
@@ -84,7 +92,22 @@ def test_runs_fail_for_as_long_as_they_lack_what_a_right_has_hidden(site, tmp_pa
     change('add', '--operation read --operation describe-configs --topic seen-lost')
     assert run() == 0
     change('remove', '--operation cluster-action --cluster')
-    assert run() == 1 and 'earlier snapshots have users' in backup.said
+    assert run() == 1 and 'earlier snapshots have users' in backup.said and 'with a new location' in backup.said
+    backup.location = tmp_path / 'new'
+    assert run() == 0
+
+
+def test_one_run_fails_for_a_topic_that_may_just_be_deleted(site, as_alice):
+    """Without cluster-action, a topic that went with its ACLs looks like a hidden one."""
+    backup, change, run = as_alice
+    for topic in 'retired', 'remaining':
+        filled(site, topic, b'v')
+        change('add', f'--operation read --operation describe-configs --topic {topic}')
+    assert run() == 0
+    site.admin('topics', 'delete', 'retired')
+    change('remove', '--topic retired')
+    assert run() == 1 and 'retired was not backed up' in backup.said and 'Unless it was deleted' in backup.said
+    assert run() == 0
 
 
 def test_a_standby_with_transactions_is_not_whole_until_it_is_promoted(site, cluster, tmp_path):

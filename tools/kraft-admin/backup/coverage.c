@@ -4,16 +4,27 @@
 // If somebody narrows the rights of the backup's user, topics just vanish from its sight, and only an exit
 // status raises an alert. A comparison with the previous snapshot would raise it once, since that one lacks
 // the topics from then on. So a run looks back as far as the last snapshot whose run has succeeded.
+//
+// To a user who may not read the metadata, a topic that was deleted with its ACLs looks like a hidden one,
+// and there would be no right to give back. Its runs look for the topics of the previous snapshot alone.
 #include "core/protocol/gen/metadata_request.h"
 #include "tools/kraft-admin/backup/create.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/session/names.h"
+
+#define ADVICE "Give the right back, or accept the loss with a new location"
+#define ADVICE_IN_DOUBT "Unless it was deleted, give the right back: later runs succeed without it"
 
 // What earlier runs of the same command on the same cluster have stored.
 struct coverage {
     json_t *topics; // as keys
     bool has_access;
 };
+
+static bool sees_deletions(const struct backup *b)
+{
+    return json_object_size(b->survey.existing) > 0;
+}
 
 static int read_coverage(const struct backup *b, const json_t *selection, struct coverage *c)
 {
@@ -26,7 +37,8 @@ static int read_coverage(const struct backup *b, const json_t *selection, struct
         err = snapshot_open(&s, b->store, &list->names[i], &b->a->err);
         if (err == 0 && json_equal(json_object_get(s.head, "selection"), selection) &&
             strcmp(field_text(s.head, "cluster_id"), cluster) == 0) {
-            json_object_update_missing(c->topics, s.topics);
+            if (sees_deletions(b) || json_object_size(c->topics) == 0)
+                json_object_update_missing(c->topics, s.topics);
             c->has_access |= json_is_true(json_object_get(s.head, "has_access"));
             has_succeeded = snapshot_is_complete(&s);
         }
@@ -43,8 +55,7 @@ static void drop_explained(const struct backup *b, json_t *topics)
         json_object_del(topics, b->moment.topics[i].name);
     for (size_t i = 0; i < json_array_size(b->lost); i++)
         json_object_del(topics, names_at(b->lost, i));
-    for (void *it = json_object_iter(topics), *next; it && json_object_size(b->survey.existing) > 0;
-         it = next) {
+    for (void *it = json_object_iter(topics), *next; it && sees_deletions(b); it = next) {
         next = json_object_iter_next(topics, it);
         if (!json_object_get(b->survey.existing, json_object_iter_key(it)))
             json_object_del(topics, json_object_iter_key(it));
@@ -68,9 +79,8 @@ static int note_hidden(const struct backup *b, json_t *topics)
     for (int32_t i = 0; err == 0 && i < r.topics_count; i++)
         if (r.topics[i].error_code == KE_TOPIC_AUTHORIZATION_FAILED)
             backup_note(b->failed,
-                        SLICE_FMT " " NOT_BACKED_UP ", since this user may no longer describe it. Give the "
-                                  "right back, or name the topics that the backup is to have",
-                        SLICE_ARG(r.topics[i].name));
+                        SLICE_FMT " " NOT_BACKED_UP ", since this user may no longer describe it. %s",
+                        SLICE_ARG(r.topics[i].name), sees_deletions(b) ? ADVICE : ADVICE_IN_DOUBT);
     return err;
 }
 
@@ -93,8 +103,7 @@ static int note_losses(const struct backup *b, const json_t *selection)
     if (err == 0 && json_object_size(earlier.topics) > 0)
         err = note_hidden(b, earlier.topics);
     if (earlier.has_access && lacks_access(b))
-        backup_note(b->failed, "earlier snapshots have users, ACLs or quotas, and this one has not. Give the "
-                               "right back, or name the topics that the backup is to have");
+        backup_note(b->failed, "earlier snapshots have users, ACLs or quotas, and this one has not. " ADVICE);
     json_decref(earlier.topics);
     return err;
 }
