@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """When a run of kraft-admin backup create is whole: beside trims, with rights that shrink, and on a standby."""
 import itertools
+import re
 import threading
 
 import guarded
 import kraft
+import monitoring
 import pytest
 import replicated
 import s3_mock
@@ -94,6 +96,23 @@ def test_runs_fail_for_as_long_as_they_lack_what_a_right_has_hidden(site, as_ali
     change('remove', '--operation cluster-action --cluster')
     assert run() == 1 and 'earlier snapshots have users' in backup.said and 'with a new location' in backup.said
     backup.location = tmp_path / 'new'
+    assert run() == 0
+
+
+def test_runs_fail_for_a_hidden_group_only_if_earlier_snapshots_have_it(site, as_alice):
+    backup, change, run = as_alice
+    filled(site, 'consumed', b'v')
+    monitoring.commit(site.nodes, 'covered', 'consumed', 1)
+    change('add', '--operation read --operation describe-configs --topic consumed')
+    change('add', '--operation describe --group covered')
+    change('add', '--operation describe --operation cluster-action --cluster')
+    assert run() == 0
+    monitoring.commit(site.nodes, 'foreign', 'consumed', 1)
+    assert run() == 0 and 'group foreign is left out' in backup.said
+    change('remove', '--group covered')
+    for _ in range(2):
+        assert run() == 1 and re.findall(r'have the positions of group (\w+)', backup.said) == ['covered']
+    change('add', '--operation describe --group covered')
     assert run() == 0
 
 

@@ -16,6 +16,7 @@
 #define NOT_BACKED_UP "was not backed up"                             // likewise, after the name of a topic
 #define ACCESS_LEFT_OUT "users, ACLs and quotas are left out"         // likewise
 #define STILL_RESTORING "%s lacks records, since its own restore was unfinished" // likewise
+#define GROUP_HIDDEN "group %s is left out, since this user may not describe it" // likewise
 #define LOCK_ADVICE "Lengthen the lock, or begin a new location, whose first run copies everything"
 
 // ---- command.c

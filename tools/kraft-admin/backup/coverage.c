@@ -17,13 +17,41 @@
 
 // What earlier runs of the same command on the same cluster have stored.
 struct coverage {
-    json_t *topics; // as keys
+    json_t *topics, *groups; // as keys
     bool has_access;
 };
 
 static bool sees_deletions(const struct backup *b)
 {
     return json_object_size(b->survey.existing) > 0;
+}
+
+static bool leaves_out_more(const struct backup *b, const struct snapshot *s)
+{
+    json_t *more = json_copy(b->left_out);
+    const json_t *earlier = json_object_get(s->head, "left_out");
+    for (size_t i = 0; i < json_array_size(earlier); i++)
+        json_object_del(more, names_at(earlier, i));
+    bool has_more = json_object_size(more) > 0;
+    json_decref(more);
+    return has_more;
+}
+
+// Only the manifests name the groups, so they are read only if one may have been hidden since.
+static int read_groups(const struct backup *b, struct snapshot *s, json_t *groups)
+{
+    if (!leaves_out_more(b, s))
+        return 0;
+    int err = 0;
+    snapshot_share_lists(s, b->archive.lists);
+    for (const struct topic_backup *t = b->topics; err == 0 && t < b->topics + b->topics_count; t++) {
+        struct series *earlier;
+        err = snapshot_read_topic(s, t->name, &earlier, &b->a->err);
+        if (earlier)
+            json_object_update_missing(groups, earlier->groups);
+        series_free(earlier);
+    }
+    return err;
 }
 
 static int read_coverage(const struct backup *b, const json_t *selection, struct coverage *c)
@@ -41,6 +69,7 @@ static int read_coverage(const struct backup *b, const json_t *selection, struct
                 json_object_update_missing(c->topics, s.topics);
             c->has_access |= json_is_true(json_object_get(s.head, "has_access"));
             has_succeeded = snapshot_is_complete(&s);
+            err = has_succeeded ? read_groups(b, &s, c->groups) : 0;
         }
         err = location_is_damage(err) ? 0 : err;
         snapshot_close(&s);
@@ -63,7 +92,7 @@ static void drop_explained(const struct backup *b, json_t *topics)
 }
 
 // By its name, a hidden topic is refused, and a deleted one is unknown.
-static int note_hidden(const struct backup *b, json_t *topics)
+static int note_hidden_topics(const struct backup *b, json_t *topics)
 {
     struct admin *a = b->a;
     struct kp_metadata_request q = {.topics =
@@ -84,6 +113,17 @@ static int note_hidden(const struct backup *b, json_t *topics)
     return err;
 }
 
+static void note_hidden_groups(const struct backup *b, json_t *groups)
+{
+    for (void *it = json_object_iter(groups); it; it = json_object_iter_next(groups, it)) {
+        const char *name = json_object_iter_key(it);
+        if (json_object_get(b->left_out, arena_printf(&b->a->arena, GROUP_HIDDEN, name)))
+            backup_note(b->failed,
+                        "earlier snapshots have the positions of group %s, and this one has not. " ADVICE,
+                        name);
+    }
+}
+
 static bool lacks_access(const struct backup *b)
 {
     for (void *it = json_object_iter(b->left_out); it; it = json_object_iter_next(b->left_out, it))
@@ -97,14 +137,16 @@ static int note_losses(const struct backup *b, const json_t *selection)
 {
     if (json_object_size(b->left_out) == 0 && json_array_size(selection) == 0)
         return 0;
-    struct coverage earlier = {.topics = json_object()};
+    struct coverage earlier = {.topics = json_object(), .groups = json_object()};
     int err = read_coverage(b, selection, &earlier);
     drop_explained(b, earlier.topics);
     if (err == 0 && json_object_size(earlier.topics) > 0)
-        err = note_hidden(b, earlier.topics);
+        err = note_hidden_topics(b, earlier.topics);
+    note_hidden_groups(b, earlier.groups);
     if (earlier.has_access && lacks_access(b))
         backup_note(b->failed, "earlier snapshots have users, ACLs or quotas, and this one has not. " ADVICE);
     json_decref(earlier.topics);
+    json_decref(earlier.groups);
     return err;
 }
 

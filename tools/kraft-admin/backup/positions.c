@@ -156,7 +156,7 @@ static void begin_group(struct taking *t, struct slice id, int error)
 {
     t->group = arena_printf(t->arena, SLICE_FMT, SLICE_ARG(id));
     if (error == KE_GROUP_AUTHORIZATION_FAILED)
-        backup_note(t->left_out, "group %s is left out, since this user may not describe it", t->group);
+        backup_note(t->left_out, GROUP_HIDDEN, t->group);
 }
 
 // Takes over `more`, the further keys of the row. A negative offset is no position.
