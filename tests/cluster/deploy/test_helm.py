@@ -220,10 +220,18 @@ def test_the_backup_job_takes_and_expires_snapshots(cluster, tmp_path):
         variables = {one['name']: one.get('value', '') for one in container['env']} | {
             'PATH': f'{os.path.dirname(kraft.tool("kraft-admin"))}:{os.environ["PATH"]}', 'BROKERS': node.address,
             'KRAFT_HEALTH_PROPERTIES': tmp_path / 'node', 'BACKUP_STORE_CONFIG': backups.in_bucket(store, tmp_path)[2]}
-        for of_tier in {}, {'KRAFT_STORE_SSE_KMS_KEY_ID': 'of-the-tier'}, {'KAFKA_RSM_CONFIG_STORAGE_S3_REGION': 'elsewhere'}:
-            subprocess.run(command, env=variables | of_tier, check=True)
+        settings = variables['BACKUP_STORE_CONFIG'].read_text()
+
+        def encryption_keys(of_brokers, last_line=''):
+            variables['BACKUP_STORE_CONFIG'].write_text(settings + last_line)
+            store.requests.clear()
+            subprocess.run(command, env=variables | of_brokers, check=True)
+            return {headers.get('x-amz-server-side-encryption-aws-kms-key-id') for method, _, headers in store.requests if method == 'PUT'}
+        assert encryption_keys({'KAFKA_RSM_CONFIG_STORAGE_S3_REGION': 'elsewhere', 'KRAFT_RSM_CONFIG_STORAGE_AWS_ACCESS_KEY_ID': 'other',
+                                'KRAFT_STORE_CREDENTIALS_LOOKUP': 'web-identity'}) == {None}
+        assert encryption_keys({'KRAFT_STORE_SSE_KMS_KEY_ID': 'shared'}) == {'shared'}
+        assert encryption_keys({'KRAFT_STORE_SSE_KMS_KEY_ID': 'of-the-tier'}, ' kraft.store.sse.kms.key.id = own') == {'own'}
         assert [key.partition('.')[0] for key in store.keys()] == ['prod/_snapshots/00000002', 'prod/_snapshots/00000003']
-        assert not any('of-the-tier' in headers.values() for _, _, headers in store.requests)
 
 
 def test_a_chart_without_its_script_is_refused(tmp_path):

@@ -209,15 +209,26 @@ after_change() {
     done
 }
 
+# The job has the brokers' variables, which would override the file with the tier's key or credentials.
+# Those that the file does not contradict stay, since they may be all that names a CA or a way to log in.
+prefer_store_config() {
+    local key name
+    unset "${!KAFKA_RSM_@}" "${!KAFKA_CFG_RSM_@}"
+    while IFS=$' \t\r=:' read -r key _ || [ -n "$key" ]; do
+        [[ $key == @(rsm|kraft.store).+([a-z0-9.]) ]] || continue
+        name=${key//./_}
+        unset {,KAFKA_,KAFKA_CFG_,KRAFT_}"${name^^}"
+        [[ $key != *.aws.@(access.key.id|credentials.file) ]] || unset {,KAFKA_,KAFKA_CFG_}KRAFT_STORE_CREDENTIALS_LOOKUP
+    done <"$BACKUP_STORE_CONFIG"
+}
+
 # The expiry also follows a failure, which a full store may have caused.
 back_up() {
     local status=0 options=("$BACKUP_LOCATION" --timeout 300)
     log_in
     if [ -n "${BACKUP_STORE_CONFIG:-}" ]; then
         options+=(--store-config "$BACKUP_STORE_CONFIG")
-        # The variables of tiered storage would override the file.
-        unset "${!KAFKA_RSM_@}" "${!KAFKA_CFG_RSM_@}" "${!KRAFT_RSM_@}"
-        unset "${!KRAFT_STORE_@}" "${!KAFKA_KRAFT_STORE_@}" "${!KAFKA_CFG_KRAFT_STORE_@}"
+        prefer_store_config
     fi
     admin --retry-connect 60 backup create "${options[@]}" || status=$?
     ((BACKUP_KEEP_LAST == 0)) || admin backup expire "${options[@]}" --keep-last "$BACKUP_KEEP_LAST"
