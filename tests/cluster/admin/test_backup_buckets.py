@@ -245,6 +245,7 @@ def test_a_location_of_0_6_goes_on_and_that_release_deletes_none_of_its_files(si
     backup.create('upgraded', series=1, new_records=40)
     backup.age_files()
     before = backup.files()
-    assert 'a later release' in run_as_0_6('expire', '--keep-last', '1').stderr and backup.files() == before
+    for refused in run_as_0_6('expire', '--keep-last', '1'), run_as_0_6('create', 'upgraded'):
+        assert refused.returncode == 1 and 'a later release' in refused.stderr and backup.files() == before
     assert [len(site.values(backup.restore_at('upgraded', at))) for at in backup.snapshots()] == [40, 80]
     assert backup.run('expire', '--keep-last', '1')['snapshots'] == 1 and backup.run('verify')[0]['intact']
