@@ -16,7 +16,7 @@ verb=${extra[0]:-} extra=("${extra[@]:1}") given=("${given[@]/#config=/command-c
 connect
 if [ "$verb" = unregister ]; then
     need id
-    show '"Broker \(.broker) is no longer registered."' brokers unregister --force --broker="${option[id]}"
+    show '"Broker \(.broker) is no longer registered."' brokers unregister --broker="${option[id]}"
 elif [ "$verb" = cluster-id ]; then
     show '"Cluster ID: \(.cluster_id)"' cluster ${option[bootstrap-controller]+--controllers}
 elif has bootstrap-controller; then

@@ -54,8 +54,6 @@ def test_a_drain_is_suggested_only_once_it_can_complete(cluster: kraft.Cluster) 
     run(brokers, "topics delete wide")
     follow(brokers, hint(brokers, 13))
     brokers.wait_isr("narrow", [11, 12])
-    assert "single was deleted" in run(brokers, "brokers unregister 13", check=False).stderr
-    run(brokers, f"accept {next(e['id'] for e in ask(brokers, 'history') if e['subject'] == 'single')} --yes")
     follow(brokers, hint(brokers, 13))
     assert [row["broker"] for row in ask(brokers, "brokers list")] == [11, 12]
 

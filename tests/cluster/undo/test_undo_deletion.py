@@ -141,7 +141,7 @@ def test_a_topic_moves_off_a_broker_that_was_drained_meanwhile(cluster):
     brokers.create_topic(TOPIC, [[12]])
     written = write(brokers)
     entry = delete(brokers)
-    assert 'has the last copy' in refusal(brokers, 'brokers', 'drain', '--broker', '12', '--wait')
+    admin(brokers, 'brokers', 'drain', '--broker', '12', '--wait')
     admin(brokers, 'undo', entry)
     kraft.wait_for('the move', lambda: replicated.partitions(brokers[11], TOPIC) == [(11, [11], [11])])
     assert replicated.log_bytes(brokers[11].data, TOPIC) == written
@@ -207,7 +207,7 @@ def test_the_broker_of_a_partition_that_was_never_written_crashed_before_the_del
         admin(brokers, 'undo', entry)
         assert_healthy(brokers)
     else:
-        kraft.wait_for('its removal', lambda: admin(brokers, 'brokers', 'unregister', '--broker', '12', '--force', check=False).returncode == 0, step=0.2)
+        kraft.wait_for('its removal', lambda: admin(brokers, 'brokers', 'unregister', '--broker', '12', check=False).returncode == 0, step=0.2)
         assert 'partition 1 lacks records' in refusal(brokers, 'undo', entry)
     assert replicated.log_bytes(brokers[11].data, TOPIC) == written
 

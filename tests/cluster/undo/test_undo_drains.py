@@ -6,15 +6,10 @@ import kraft
 import pytest
 import replicated
 import wire
+from terminal import at_terminal
 from test_undo_deletion import delete
 from test_undo_offsets import SETTINGS, TOPIC, admin, entry_of
 from test_undo_removal import offsets_in, trim, write
-
-
-def refusal(brokers, *args):
-    done = admin(brokers, *args, check=False)
-    assert done.returncode == 1, done
-    return done.stdout + done.stderr
 
 
 def wait_for_sizes(brokers):
@@ -32,7 +27,7 @@ def on_old_disk(cluster):
     return brokers, old, new
 
 
-def test_a_disk_with_a_deleted_topic_is_drained_only_after_the_undo_which_moves_on_by_itself(cluster):
+def test_a_drain_names_the_deleted_topic_on_its_disk_whose_undo_moves_on_by_itself(cluster):
     brokers, old, new = on_old_disk(cluster)
     entry = delete(brokers)
     wait_for_sizes(brokers)
@@ -40,11 +35,11 @@ def test_a_disk_with_a_deleted_topic_is_drained_only_after_the_undo_which_moves_
     last_copy = f'{old} of broker 1 has the last copy of records of entry {entry}'
     assert last_copy in admin(brokers, *drain, '--dry-run').stderr
     assert 'last copy' not in admin(brokers, 'log-dirs', 'drain', '1', str(new), '--dry-run').stderr
-    assert last_copy in refusal(brokers, *drain)
+    assert last_copy in admin(brokers, *drain).stderr
     admin(brokers, 'undo', entry)
     kraft.wait_for('the move', lambda: (new / f'{TOPIC}-0').exists() and not (old / f'{TOPIC}-0').exists())
     assert offsets_in(brokers, TOPIC) == [0, 1, 2]
-    admin(brokers, *drain)
+    assert 'last copy' not in admin(brokers, *drain).stderr
 
 
 def test_an_undo_names_the_drained_disk_that_its_replica_cannot_leave(cluster):
@@ -54,17 +49,17 @@ def test_an_undo_names_the_drained_disk_that_its_replica_cannot_leave(cluster):
     assert f'has put 1 replica into the drained directory {old} of broker 1' in admin(brokers, 'undo', entry).stderr
 
 
-def test_trimmed_records_in_a_live_segment_hold_a_disk_until_they_are_accepted(cluster):
+def test_trimmed_records_in_a_live_segment_are_named_until_they_are_accepted(cluster):
     brokers, old, _ = on_old_disk(cluster)
     trim(brokers, 2)
     entry = entry_of(brokers, TOPIC)['id']
     drain = 'log-dirs', 'drain', '1', str(old), '--wait'
-    assert f'has the last copy of records of entry {entry}' in refusal(brokers, *drain)
+    assert f'has the last copy of records of entry {entry}' in admin(brokers, *drain).stderr
     admin(brokers, 'accept', entry, '--yes')
-    admin(brokers, *drain)
+    assert 'last copy' not in admin(brokers, *drain).stderr
 
 
-def test_routine_trims_and_empty_topics_hold_no_disk(cluster):
+def test_routine_trims_and_empty_topics_are_not_named(cluster):
     brokers, old, _ = on_old_disk(cluster)
     write(brokers, 3)
     for offset in range(1, 6):
@@ -84,12 +79,16 @@ def test_the_last_of_two_holders_is_neither_drained_nor_unregistered_unawares(cl
     wait_for_sizes(brokers)
     first = admin(brokers, 'brokers', 'drain', '12', '--wait')
     assert 'broker 12 keeps' in first.stderr and 'last copy' not in first.stderr
-    second = refusal(brokers, 'brokers', 'drain', '13', '--wait')
-    assert f'broker 13 has the last copy of records of entry {entry}' in second and 'To remove it' not in second
+    last_copy = f'broker 13 has the last copy of records of entry {entry}'
+    second = admin(brokers, 'brokers', 'drain', '13', '--wait')
+    assert last_copy in second.stderr and 'To remove it' not in second.stdout
     brokers[13].stop()
-    for options in (), ('--dry-run',):
-        assert '--force' in refusal(brokers, 'brokers', 'unregister', '13', *options)
-    kraft.wait_for('its removal', lambda: admin(brokers, 'brokers', 'unregister', '13', '--force', check=False).returncode == 0, step=0.2)
+    unregister = 'brokers', 'unregister', '13'
+    kraft.wait_for('its fence', lambda: admin(brokers, *unregister, '--dry-run', check=False).returncode == 0, step=0.2)
+    assert last_copy in admin(brokers, *unregister, '--dry-run').stderr
+    status, shown = at_terminal(brokers[11], 'n\n', *unregister)
+    assert status == 1 and last_copy in shown and 'Continue?' in shown
+    assert last_copy in admin(brokers, *unregister).stderr
 
 
 def test_an_undo_names_the_drained_broker_that_nobody_can_relieve(cluster):

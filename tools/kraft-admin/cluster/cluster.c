@@ -83,16 +83,16 @@ static int preview_unregister(struct admin *a, broker_id id)
     return dry_run_would(a, "unregister broker %d", id);
 }
 
-static int check_kept_records(struct admin *a, broker_id id)
+static bool confirm_kept_records(struct admin *a, broker_id id)
 {
     struct kept_records kept = {.step = KEPT_BEFORE_UNREGISTRATION, .brokers = broker_list_of(&id, 1)};
     kept_records_find(a, &kept);
-    int status = kept_records_report(a, &kept,
-                                     args_flag(&a->args, "force")
-                                         ? NULL
-                                         : "; the undo needs the broker to run. If it is lost, add --force");
+    kept_records_warn(a, &kept);
+    bool is_confirmed =
+        kept.last_copies == 0 || admin_is_dry(a) ||
+        admin_confirm(a, "this unregisters broker %d, so an undo goes without its last copies.", id);
     kept_records_fini(&kept);
-    return status;
+    return is_confirmed;
 }
 
 static int unregister(struct admin *a)
@@ -105,8 +105,8 @@ static int unregister(struct admin *a)
         return ADMIN_USAGE;
     if (!args_number(&a->args, "broker", 0, INT32_MAX, -1, &id))
         return admin_usage(a, "%s", a->args.error);
-    if (check_kept_records(a, (broker_id)id) != ADMIN_OK)
-        return ADMIN_REFUSED;
+    if (!confirm_kept_records(a, (broker_id)id))
+        return admin_refused(a, "nothing was changed");
     if (admin_is_dry(a))
         return preview_unregister(a, (broker_id)id);
     kp_unregister_broker_request_init(&q);
@@ -129,7 +129,6 @@ static const struct args_option cluster_options[] = {
 };
 static const struct args_option unregister_options[] = {
     {"broker", "ID", "a broker that has stopped for good (required)"},
-    {"force", NULL, "also if it has the last copy of records that are kept for an undo"},
     {0},
 };
 

@@ -28,7 +28,7 @@ struct move_goal {
     struct broker_list target; // its new replicas; empty: the planner chooses
     bool allow_fewer_racks;    // partitions may span fewer racks afterwards
     bool dry_run;              // only show the plan
-    bool keeps_last_copy;      // of records for an undo, so a drained broker cannot go yet
+    bool keeps_last_copy;      // of records for an undo, so the drain does not advise its removal
     bool min_isr_ordered;      // the caller warns of paused writes, with min_isr_order.h
 };
 

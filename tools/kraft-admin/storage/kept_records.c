@@ -69,7 +69,7 @@ static enum copy listed_copy(const struct kept_records *k, const struct keeper *
 }
 
 // By what the controller knows. The drain of a broker that is down is a repair, which no undo can precede, so
-// only its unregistration insists on the copy.
+// only its unregistration counts the copy.
 static enum copy presumed_copy(const struct kept_records *k, const struct keeper *b, const kept_partition *p)
 {
     broker_id id = b->broker->info.broker_id;
@@ -216,7 +216,7 @@ static const char *name_place(struct admin *a, const struct kept_records *k)
                         : arena_printf(&a->arena, "broker %s", ids);
 }
 
-int kept_records_report(struct admin *a, const struct kept_records *k, const char *refusal)
+void kept_records_warn(struct admin *a, const struct kept_records *k)
 {
     const char *place = name_place(a, k);
     size_t named = 0;
@@ -233,23 +233,20 @@ int kept_records_report(struct admin *a, const struct kept_records *k, const cha
     }
     if (named > NAMED_MAX)
         (void)admin_refused(a, "warning: the same holds for %zu more entries", named - NAMED_MAX);
-    if (k->last_copies == 0 || !refusal)
-        return ADMIN_OK;
-    return admin_refused(
-        a,
-        "without %s, %s of the history could not be undone. Run 'kraft-admin undo ID' or "
-        "'kraft-admin accept ID' first%s",
-        place, k->last_copies == 1 ? "1 entry" : arena_printf(&a->arena, "%zu entries", k->last_copies),
-        refusal);
+    if (k->last_copies > 0)
+        (void)admin_refused(
+            a,
+            "warning: without %s, %s of the history cannot be undone. If that matters, run "
+            "'kraft-admin undo ID' while the broker runs, and drain again afterwards",
+            place, k->last_copies == 1 ? "1 entry" : arena_printf(&a->arena, "%zu entries", k->last_copies));
 }
 
 int kept_records_conclude_drain(struct admin *a, struct kept_records *k, int status)
 {
-    bool has_waited = args_flag(&a->args, "wait") && !admin_is_dry(a);
-    if (status == ADMIN_OK && has_waited)
+    if (status == ADMIN_OK && args_flag(&a->args, "wait") && !admin_is_dry(a))
         kept_records_find(a, k);
     if (status == ADMIN_OK)
-        status = kept_records_report(a, k, has_waited ? ", and then this command again" : NULL);
+        kept_records_warn(a, k);
     kept_records_fini(k);
     return status;
 }

@@ -20,10 +20,11 @@ struct kept_records {
 // that an earlier call has found stays while it can be undone, since a move hides removed records for a
 // moment. Prints a warning if the cluster does not answer.
 void kept_records_find(struct admin *a, struct kept_records *k);
-// Prints what was found. With `refusal`, which ends the message, a last copy gives ADMIN_REFUSED.
-int kept_records_report(struct admin *a, const struct kept_records *k, const char *refusal);
-// Ends a drain that called kept_records_find before its moves, and frees the findings. Success after --wait
-// tells the operator that the place can go, so a last copy turns that `status` into ADMIN_REFUSED.
+// Prints what was found. A last copy fails no command: most deletions are meant, and a script would have to
+// wait until their entries expire.
+void kept_records_warn(struct admin *a, const struct kept_records *k);
+// Ends a drain that called kept_records_find before its moves: warns, frees the findings, and returns
+// `status`.
 int kept_records_conclude_drain(struct admin *a, struct kept_records *k, int status);
 void kept_records_fini(struct kept_records *k);
 

@@ -200,7 +200,7 @@ after_change() {
     local id status running
     log_in
     while running=$(surplus '.drained and .state != "fenced"') && [ -n "$running" ] && ((SECONDS < 240)); do sleep 2; done
-    for id in $(surplus '.drained and .replicas == 0 and .state == "fenced"'); do admin brokers unregister "$id" --force; done
+    for id in $(surplus '.drained and .replicas == 0 and .state == "fenced"'); do admin brokers unregister "$id"; done
     [ -n "${APPLY_FILE:-}" ] || return 0
     until admin --retry-connect 60 apply "$APPLY_FILE" ${APPLY_PRUNE:+--prune="$APPLY_PRUNE"} --yes; do
         status=$?
