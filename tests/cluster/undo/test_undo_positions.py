@@ -119,6 +119,20 @@ def test_a_restore_sets_the_starts_also_later_and_refuses_a_namesake_of_another_
     assert work(site, len(waiting), 'again') == waiting
 
 
+def test_an_older_tool_does_not_restore_a_share_group_as_a_consumer_group(cluster, tmp_path):
+    older = releases.release_tools('0.6.0') / 'kraft-admin'
+    site = sites.Site([cluster.single(extra=sites.SINGLE | QUEUES)])
+    site.create_topic(JOBS, [[1]])
+    waiting = fill(site)
+    backup = Backup(site, tmp_path / 'backup')
+    backup.create(JOBS, groups=[WORKERS])
+    site.admin('groups', 'delete', WORKERS, '--yes')
+    restore = backup.command('restore', JOBS, '--as', 'older', '--at', 'newest', '-c', 'retention.ms=-1')
+    subprocess.run([older, *restore, '-b', site.bootstrap], check=True, timeout=60)
+    assert WORKERS not in site.admin('groups', 'list').stdout
+    assert work(site, len(waiting), backup.restore_at(JOBS)) == waiting
+
+
 def test_a_streams_group_has_its_offsets_after_an_undo_and_after_a_restore(cluster, tmp_path):
     site = sites.Site([cluster.single(extra=sites.SINGLE | QUEUES)])
     site.create_topic(JOBS, [[1]])

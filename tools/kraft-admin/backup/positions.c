@@ -263,11 +263,6 @@ static int refuse_members(struct admin *a, const struct series *s, const char *g
         s->topic, group);
 }
 
-static bool is_of_share_group(const json_t *rows)
-{
-    return json_is_true(json_object_get(json_array_get(rows, 0), "share"));
-}
-
 // `listed` is the row of the cluster's group of that name.
 static int check_namesake(struct admin *a, const struct series *s, const char *group, const json_t *listed)
 {
@@ -275,7 +270,7 @@ static int check_namesake(struct admin *a, const struct series *s, const char *g
     bool is_share = text_equal_fold(slice_str(field_text(listed, "type")), "share");
     if (!*state || strcmp(state, "Dead") == 0)
         return ADMIN_OK;
-    if (is_share != is_of_share_group(json_object_get(s->groups, group)))
+    if (is_share != series_is_share_group(json_object_get(s->groups, group)))
         return admin_refused(
             a,
             "%s: group %s is a share group in %s, but not in %s. Delete it from the cluster, or "
@@ -391,7 +386,7 @@ static json_t *chosen_groups(const struct admin *a, const struct position_api *a
 {
     json_t *names = json_array();
     for (void *it = json_object_iter(s->groups); it; it = json_object_iter_next(s->groups, it))
-        if (is_of_share_group(json_object_iter_value(it)) == api->is_for_share_groups &&
+        if (series_is_share_group(json_object_iter_value(it)) == api->is_for_share_groups &&
             !is_skipped(a, json_object_iter_key(it)))
             json_array_append_new(names, json_string(json_object_iter_key(it)));
     return names;

@@ -60,6 +60,12 @@ struct series {
     int32_t partitions_count;
 };
 
+// `rows` is a value of `groups`.
+static inline bool series_is_share_group(const json_t *rows)
+{
+    return json_is_true(json_object_get(json_array_get(rows, 0), "share"));
+}
+
 // What a key says.
 struct series_object {
     enum { OBJECT_FOREIGN, OBJECT_BATCHES, OBJECT_PARTIAL, OBJECT_OLD_MANIFEST, OBJECT_OLD_NOTE } kind;
