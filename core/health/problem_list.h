@@ -316,6 +316,10 @@ PROBLEM(LOG_DIR_REPLACED, "log_dir_replaced", WARNING, "disks",
 PROBLEM(LOG_DIR_LOW, "log_dir_low", WARNING, "disks",
     "a disk of broker {node} is almost full", "{count} disks are almost full",
     "free space on it or enlarge it; 'kraft-admin log-dirs --broker {node}' shows its largest topics")
+PROBLEM(DRAINED_DIR_IN_USE, "drained_dir_in_use", WARNING, "disks",
+    "a drained disk of broker {node} has got replicas", "{count} drained disks have got replicas",
+    "do not remove it yet; 'kraft-admin log-dirs --broker {node}' shows what it holds. Empty it again with "
+    "kraft-admin log-dirs drain, or keep it with kraft-admin log-dirs undrain")
 PROBLEM(MOVE_LACKS_ROOM, "move_lacks_room", WARNING, "disks",
     "a move waits for room on a disk of broker {node}", "moves wait for room on {count} disks",
     "free space on it, or cancel the move; 'kraft-admin log-dirs --broker {node}' shows what fills it")

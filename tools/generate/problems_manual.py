@@ -28,6 +28,7 @@ PROCEDURES = {
     'repair/undo.md#records-were-lost': 'records_lost',
     'repair/damage.md': 'unreadable_records damaged_replicas coordinator_not_loading',
     'repair/disks.md': 'log_dir_offline log_dir_replaced',
+    'repair/disks.md#retire-a-disk-that-works': 'drained_dir_in_use',
     'repair/disks.md#a-disk-is-full': 'log_dir_full log_dir_low',
     'prepare/backup.md#restore': 'restore_unfinished',
     'reference/directory-restore.md': 'restore_set_aside restore_unconfirmed commit_beyond_end',

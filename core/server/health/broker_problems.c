@@ -60,6 +60,8 @@ static void examine_directories(struct problems *list, struct broker *b)
             problems_add(list, PROBLEM_LOG_DIR_REPLACED, OF_NODE(b->settings.id), "%s", path);
         if (copy_room_is_lacking(&b->env, &b->env.dirs[i]))
             problems_add(list, PROBLEM_MOVE_LACKS_ROOM, OF_NODE(b->settings.id), "%s", path);
+        if (replica_manager_arrivals_in_cordon(b->replicas, i) > 0)
+            problems_add(list, PROBLEM_DRAINED_DIR_IN_USE, OF_NODE(b->settings.id), "%s", path);
         if (log_journal_was_damaged(b->env.dirs[i].dir))
             problems_add(list, PROBLEM_JOURNAL_DAMAGED, OF_NODE(b->settings.id), "%s", path);
         if (journal_replay_was_incomplete(b->env.dirs[i].dir))

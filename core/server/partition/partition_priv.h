@@ -90,12 +90,13 @@ struct partition {
     struct uuid topic_id;     // constant
     partition_id index;       // constant
     int16_t load_error;       // why the last attempt to load it failed; KE_NONE
-    struct log_dir *_Atomic dir; // directory of `log`, NULL without one; read without the lock
-    bool moved;                  // `deleted` here but living on elsewhere: NOT_LEADER_OR_FOLLOWER instead
-    bool deleted;                // no longer ours: every call answers UNKNOWN_TOPIC_OR_PARTITION
-    bool tier_resyncing;         // the leader serves nobody until its log fits the remote tier
-    bool copying;                // as of the assignment in `state`, until it has caught up
-    log_offset sync_below;       // it fetches only once this is synced, since joining the ISR can end a move
+    struct log_dir *_Atomic dir;             // directory of `log`, NULL without one; read without the lock
+    const struct log_dir *cordoned_at_start; // its first directory, if it should not have got that; constant
+    bool moved;            // `deleted` here but living on elsewhere: NOT_LEADER_OR_FOLLOWER instead
+    bool deleted;          // no longer ours: every call answers UNKNOWN_TOPIC_OR_PARTITION
+    bool tier_resyncing;   // the leader serves nobody until its log fits the remote tier
+    bool copying;          // as of the assignment in `state`, until it has caught up
+    log_offset sync_below; // it fetches only once this is synced, since joining the ISR can end a move
     leader_epoch whole_since, unclean_epoch; // as in partition_assignment
     struct partition_loss loss;
     struct partition_report report;

@@ -144,15 +144,16 @@ static void tell_directory(const struct creation *c)
 }
 
 // A kept log comes back in the directory that kept it, even if that has been drained since and is about to be
-// removed. So it moves on. After a restart that holds for as long as the history has the undo.
-static void leave_cordoned_dir(const struct creation *c)
+// removed. So it moves on. After a restart that holds for as long as the history has the undo. Returns
+// whether the replica has arrived in a cordoned directory; one that a start merely finds there has not.
+static bool leave_cordoned_dir(const struct creation *c)
 {
     struct replica_manager *m = c->a->m;
     struct uuid topic = topic_id(c->d->topic);
     struct topic_origin origin;
     struct event undo;
     if (c->log == NULL || !m->dirs[c->dir].cordoned) {
-        return;
+        return false;
     }
     bool is_undone =
         topic_origin_find(c->a->image, topic, &origin) && event_find(c->a->image, origin.event, &undo);
@@ -163,6 +164,7 @@ static void leave_cordoned_dir(const struct creation *c)
         log_warn(m->env->log, "log", "a replica begins in a cordoned log directory", "log=%s-%d dir=%s",
                  c->name, c->d->index, replica_manager_dir_path(m, c->dir));
     }
+    return is_undone || m->seen_image;
 }
 
 void replica_set_mirror(const struct image *image, struct partition *p)
@@ -215,15 +217,14 @@ struct partition *replica_create(struct applying *a, const struct delta_partitio
                          .name = slice_dup_str(topic_name(d->topic)),
                          .wanted = partition_directory_of(d->after, m->env->settings->id)};
     find_log(&c);
-    if (!a->abandoned) {
-        leave_cordoned_dir(&c);
-    }
+    bool is_misplaced = !a->abandoned && leave_cordoned_dir(&c);
     mem_free(c.name);
     if (a->abandoned) {
         return NULL;
     }
     tell_directory(&c);
     struct partition *p = open_partition(&c);
+    p->cordoned_at_start = is_misplaced ? m->dirs[c.dir].dir : NULL;
     mutex_lock(&m->lock);
     struct partition *old = replica_table_put(&m->topics, partition_ref(p));
     MUST(old == NULL);

@@ -56,6 +56,8 @@ bool replica_manager_dir_is_cordoned(const struct replica_manager *m, unsigned i
 const char *replica_manager_dir_path(const struct replica_manager *m, unsigned index); // as clients name it
 int replica_manager_dir_named(const struct replica_manager *m, struct slice path);     // its index; -1 none
 
+// The replicas that have come into this directory in spite of its cordon, and are still there. Any thread.
+int64_t replica_manager_arrivals_in_cordon(struct replica_manager *m, unsigned index);
 // Remembers, until the broker stops, where to create a replica that is not here yet. Any thread.
 void replica_prefer_dir(struct replica_manager *m, struct slice topic, partition_id index, unsigned dir);
 

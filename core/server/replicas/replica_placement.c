@@ -106,6 +106,25 @@ void replica_start_planned_moves(struct replica_manager *m,
     }
 }
 
+struct arrival_count {
+    const struct log_dir *dir;
+    int64_t count;
+};
+
+static void count_arrival(void *data, struct partition *p)
+{
+    struct arrival_count *arrivals = data;
+    arrivals->count += p->cordoned_at_start == arrivals->dir && atomic_load(&p->dir) == arrivals->dir;
+}
+
+int64_t replica_manager_arrivals_in_cordon(struct replica_manager *m, unsigned index)
+{
+    struct arrival_count arrivals = {.dir = m->dirs[index].dir};
+    if (arrivals.dir && replica_manager_dir_is_cordoned(m, index))
+        replica_manager_each(m, count_arrival, &arrivals);
+    return arrivals.count;
+}
+
 void replica_placements_init(struct replica_manager *m)
 {
     list_init(&m->planned_moves);

@@ -123,6 +123,27 @@ def almost_full_disk(cluster, operator, stack):
     os.remove(ballast)
 
 
+@case('drained_dir_in_use', slow=False)
+def undo_onto_a_drained_disk(cluster, operator):
+    """A replica that was there before the cordon is no problem."""
+    old, new = (os.path.join(cluster.root, name) for name in ('old', 'new'))
+    node = cluster.single(extra={'log.dirs': f'{old},{new}', 'metadata.log.dir': os.path.join(cluster.root, 'metadata')})
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('t', [[1]])
+    brokers.produce('t', wire.batch())
+    kraft.admin(node.address, 'configs', 'alter', '--broker', '1', '--set', 'cordoned.log.dirs=*')
+    assert 'drained disk' not in kraft.admin(node.address, 'health', check=False).stdout
+    kraft.admin(node.address, 'topics', 'delete', 't', '--yes')
+    entry, = json.loads(kraft.admin(node.address, 'history', '-o', 'json').stdout)
+    kraft.admin(node.address, 'undo', entry['id'])
+    assert operator.sees(node).endswith(old)
+    node.stop()
+    assert operator.sees(node.start()).endswith(old)
+    assert old in operator.follows()
+    kraft.admin(node.address, 'configs', 'alter', '--broker', '1', '--set', f'cordoned.log.dirs={old}')
+    kraft.admin(node.address, 'log-dirs', 'drain', '1', old, '--wait')
+
+
 @case('unreadable_records', slow=False)
 def damage_in_the_only_copy(cluster, operator):
     node = cluster.single(extra=replicated.SETTINGS)
