@@ -247,10 +247,18 @@ static const struct image_topic *share_state_topic(const struct image *image)
     return image_topic_named(image, SLICE_LIT(TOPIC_SHARE_GROUP_STATE));
 }
 
-void positions_include_share_groups(struct record_list *records, const struct image *image, log_offset id)
+void positions_include_share_groups(struct record_list *records, const struct image *image,
+                                    const struct event *e, time_ms began)
 {
     if (share_state_topic(image) && release_cluster_can(image, CAPABILITY_SHARE_POSITIONS, NULL))
-        event_set_detail(records, id, SLICE_LIT(PREFIX "share"), SLICE_LIT("true"));
+        event_set_detail(records, e->id, SLICE_LIT(PREFIX "share"),
+                         slice_str(arena_printf(records->arena, "%lld", (long long)began)));
+}
+
+time_ms positions_held_since(const struct image *image, log_offset id)
+{
+    struct slice value = event_detail(image, id, SLICE_LIT(PREFIX "share"));
+    return private_state_take_number(&value);
 }
 
 // After a downgrade, no shard may wait for a controller that cannot store them.

@@ -7,7 +7,7 @@
 //
 //   group SHARD N         the positions of that shard's groups, in texts numbered from 0. Those of its share
 //                         groups are under the negative SHARD of positions_of_share_groups
-//   group share           the event keeps the positions of share groups too
+//   group share           the event keeps the positions of share groups too; the time of what it records
 //   group SHARD restored  the id of the new topic, once the shard has stored them for it
 //   group lost            some positions found no room, or could not be read
 //
@@ -79,12 +79,23 @@ static inline partition_id positions_of_share_groups(partition_id shard)
 
 // For a new event of a topic: appends one record if the cluster has share groups and can keep their
 // positions.
-void positions_include_share_groups(struct record_list *records, const struct image *image, log_offset id);
+void positions_include_share_groups(struct record_list *records, const struct image *image,
+                                    const struct event *e, time_ms began);
 bool positions_have_share_groups(const struct image *image, log_offset id);
 // Whether the cluster has share groups that the event has left out.
 bool positions_lack_share_groups(const struct image *image, log_offset id);
 // Whether the event would still take the positions of this shard's share groups.
 bool positions_await_share_groups(const struct image *image, const struct event *e, partition_id shard);
+
+// For how long after the beginning of a removal the leaders leave the stored start offsets as they were, if
+// the event still lacks them. Acknowledgements wait meanwhile.
+#define POSITIONS_HOLD_MS 10000
+time_ms positions_held_since(const struct image *image, log_offset id);
+// A clock that is set back must not prolong the wait.
+static inline bool positions_are_held(time_ms since, time_ms now)
+{
+    return since > now - POSITIONS_HOLD_MS && since < now + POSITIONS_HOLD_MS;
+}
 
 // ---- the undo of a topic's event
 

@@ -44,7 +44,7 @@ static void store_former_retention(struct controller *c, const struct image_topi
 }
 
 static struct event begin_event(struct controller *c, const struct image_topic *t, const char *cause,
-                                struct slice by, struct record_list *records)
+                                struct slice by, time_ms began, struct record_list *records)
 {
     struct event e = controller__event(c, EVENT_RECORDS_REMOVED, topic_id(t), topic_name(t), records);
     const struct image_partition *p = topic_partition(t, 0);
@@ -55,7 +55,7 @@ static struct event begin_event(struct controller *c, const struct image_topic *
                      slice_str(arena_printf(c->arena, "%d %d", topic_partition_count(t),
                                             p ? p->replicas_count - p->adding_count : 1)));
     store_former_retention(c, t, e.id, records);
-    positions_include_share_groups(records, c->image, e.id);
+    positions_include_share_groups(records, c->image, &e, began);
     return e;
 }
 
@@ -75,7 +75,7 @@ static void store_if_lowered(struct controller *c, const struct image_topic *t,
     struct cleanup_change change = protected_topics__change_of(c, t, edits);
     if (change.tiered || (!change.age.lowered && !change.size.lowered))
         return;
-    struct event e = begin_event(c, t, "retention", SLICE_NULL, records);
+    struct event e = begin_event(c, t, "retention", SLICE_NULL, c->wall, records);
     for (const char *const *key = retention_keys; key < retention_keys + RETENTION_KEYS; key++) {
         struct slice value = image_config_value(c->image, CONFIG_RESOURCE_TOPIC, e.subject, slice_str(*key));
         store_config(records, e.id, "before", *key, value);
@@ -159,6 +159,16 @@ static struct removed_range *ranges_in(struct controller *c, const struct kp_rep
     return ranges;
 }
 
+// A report can have waited for a controller, while its leader has gone on with the trim.
+static time_ms time_of_trim(const struct controller *c, const struct kp_report_history_request *in)
+{
+    struct slice text = in->details[0].value;
+    for (int i = 0; i < 3; i++)
+        (void)private_state_take_word(&text);
+    time_ms told = private_state_take_number(&text);
+    return told >= 0 && told < c->wall ? told : c->wall;
+}
+
 static void take_trim(struct controller *c, const struct kp_report_history_request *in,
                       struct record_list *records)
 {
@@ -176,7 +186,7 @@ static void take_trim(struct controller *c, const struct kp_report_history_reque
         if (ranges[i].to == 0 || ranges[i].to == RANGE_OPEN)
             continue;
         if (id < 0)
-            id = begin_event(c, t, "trim", in->principal, records).id;
+            id = begin_event(c, t, "trim", in->principal, time_of_trim(c, in), records).id;
         claim(c, &all, in_force, id, i, ranges[i], records);
     }
     if (joined && records->count > before)

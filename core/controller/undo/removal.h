@@ -27,7 +27,7 @@
 
 // The keys of a report's details. The first three make, extend or end ranges, and the others belong to an
 // undo. An OFFER is FIRST REACH END [LAST-EPOCH DIGEST [FROM TO]...], as in storage/undo/rebuilt_log.h.
-#define REMOVAL_TRIM "trim"         // PARTITION FROM TO
+#define REMOVAL_TRIM "trim"         // PARTITION FROM TO [TIME]; releases before 0.7.0 tell no time
 #define REMOVAL_OPEN "open"         // PARTITION FROM
 #define REMOVAL_CLOSE "close"       // PARTITION TO
 #define REMOVAL_REBUILT "seed"      // PARTITION ATTEMPT OFFER

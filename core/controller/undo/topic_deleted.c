@@ -85,7 +85,7 @@ static const char *store_details(struct controller *c, const struct event *e, co
     uint32_t before = records->count;
     event_set_detail(records, e->id, EPOCH_KEY, slice_str(arena_printf(c->arena, "%d", epoch)));
     store_configs(c, e, records);
-    positions_include_share_groups(records, c->image, e->id);
+    positions_include_share_groups(records, c->image, e, e->time);
     bool fits = kept_partitions_store(records, c->image, e->id, partitions, count);
     size_t sum = *bytes;
     for (uint32_t i = before; i < records->count; i++)

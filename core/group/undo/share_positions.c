@@ -66,8 +66,24 @@ static void hand_in(struct shard *s, const struct reading *r)
     history_report_send(s, history_report_create(r->event, REPORT_SHARE_POSITIONS, head, texts, count));
 }
 
-// Where the state is gone, the group starts at the beginning: it had better repeat work than skip it.
-static void take_starts(struct reading *r, const struct share_group_action *a)
+// After POSITIONS_HOLD_MS, a leader moves a start past the removed records. One that is read so late does not
+// tell whether the group had finished them, and the group had better repeat work than skip it. Half of that
+// time is a margin for the nodes' clocks.
+static log_offset start_before_removal(const struct shard *s, log_offset id, partition_id index,
+                                       log_offset start)
+{
+    if (s->wall - POSITIONS_HOLD_MS / 2 < positions_held_since(s->image, id))
+        return start;
+    struct partition_removal removal = removal_of_partition(s->image, id, index);
+    const struct removed_range *first = removal.ranges.items;
+    if (removal.ranges.count == 0 || start <= first->from)
+        return start;
+    bool is_one_trim = removal.trims == 1 && first->to != RANGE_OPEN;
+    return is_one_trim && start < first->to ? start : first->from;
+}
+
+// Where the state is gone, the group starts at the beginning, for the same reason.
+static void take_starts(const struct shard *s, struct reading *r, const struct share_group_action *a)
 {
     struct slice group = arena_dup_slice(&r->arena, a->group_id);
     for (int32_t i = 0; i < a->partitions.count; i++) {
@@ -76,12 +92,13 @@ static void take_starts(struct reading *r, const struct share_group_action *a)
             r->outcome = READ_LACKS_STATE;
         else if (!is_gone && a->errors[i] != KE_NONE)
             r->outcome = READ_FAILED;
+        log_offset start = start_before_removal(s, r->event, a->partitions.items[i].index, a->starts[i]);
         positions_add(&r->found, (struct position){.group = group,
                                                    .topic = a->partitions.items[i].topic,
                                                    .partition = a->partitions.items[i].index,
                                                    .exists = true,
                                                    .epoch = -1,
-                                                   .offset = is_gone ? 0 : a->starts[i]});
+                                                   .offset = is_gone ? 0 : start});
     }
 }
 
@@ -90,7 +107,7 @@ static void finish_reading(struct shard *s, struct shard_action *base)
     struct group_reading *one = LIST_ENTRY(base, struct group_reading, action.base);
     struct reading *r = one->whole;
     if (s)
-        take_starts(r, &one->action);
+        take_starts(s, r, &one->action);
     else
         r->outcome = READ_FAILED;
     share_group_action_fini(&one->action);

@@ -123,7 +123,9 @@ struct partition {
     struct partition_outages outages;        // as leader
     struct plog_deleted_files deleted_files; // belongs to the thread of upkeep/file_watch.h
     _Atomic enum plog_files files;           // what that has found; read without the lock
-    struct partition_tier *tier;             // see partition_tier.h; NULL unless it is tiered
+    log_offset reported_trim_to;             // see partition_note_reported_trim
+    time_ms reported_trim_time;
+    struct partition_tier *tier;                 // see partition_tier.h; NULL unless it is tiered
     struct partition_reassignment *reassignment; // see partition_throttle.h; NULL unless it gains a replica
     struct partition_mirror *mirror;             // see partition_mirror.h; NULL unless it is or was mirrored
 };

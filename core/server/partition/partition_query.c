@@ -152,6 +152,22 @@ int partition_read_as_leader(struct partition *p, leader_epoch epoch, struct plo
     return err;
 }
 
+void partition_note_reported_trim(struct partition *p, struct reported_trim trim)
+{
+    mutex_lock(&p->lock);
+    p->reported_trim_to = trim.to;
+    p->reported_trim_time = trim.time;
+    mutex_unlock(&p->lock);
+}
+
+struct reported_trim partition_reported_trim(struct partition *p)
+{
+    mutex_lock(&p->lock);
+    struct reported_trim trim = {p->reported_trim_to, p->reported_trim_time};
+    mutex_unlock(&p->lock);
+    return trim;
+}
+
 static void ignore_change(void *data, struct partition_watch *w) {}
 
 bool partition_watch_end(struct partition *p, leader_epoch since, struct partition_watch *watch,

@@ -74,6 +74,14 @@ int partition_read_as_leader(struct partition *p, leader_epoch epoch, struct plo
 bool partition_watch_end(struct partition *p, leader_epoch since, struct partition_watch *watch,
                          struct waiter *waiter, struct partition_snapshot *out, log_offset *last_stable);
 
+// The last trim that this leader has reported to the history, whose image may not show it yet. Zero: none.
+struct reported_trim {
+    log_offset to;
+    time_ms time;
+};
+void partition_note_reported_trim(struct partition *p, struct reported_trim trim);
+struct reported_trim partition_reported_trim(struct partition *p);
+
 struct partition_storage {
     char topic[250]; // a name has at most 249 characters
     const struct log_dir *dir;

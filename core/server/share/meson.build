@@ -16,4 +16,5 @@ server_sources += files(
   'state_client.c',
   'state_service.c',
   'state_wire.c',
+  'trim_hold.c',
 )

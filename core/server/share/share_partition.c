@@ -296,18 +296,6 @@ void share_partition__set_rules(struct share_partition *sp, const struct share_s
     sp->committed = settings->read_committed;
 }
 
-// A trim takes records that the group has not finished, while its coordinator reads the stored start offset
-// for the trim's undo. If the new start were stored first, the undo would take those records for finished. So
-// the write waits a moment.
-static void delay_write_of_trim(struct share_partition *sp, log_offset log_start)
-{
-    if (sp->phase == SHARE_RUNNING && log_start > sp->log_start && log_start > sp->window.start &&
-        sp->retry_at == 0) {
-        sp->retry_at = node_clock(sp->leader->broker->node) + SHARE_TRIM_DELAY_US;
-        share_partition__kick(sp);
-    }
-}
-
 // If the epoch has risen by one, as in a reassignment, no other broker can have led, and the locks stay.
 void share_partition__look(struct share_partition *sp, bool watch, struct wake_list *wl)
 {
@@ -329,7 +317,6 @@ void share_partition__look(struct share_partition *sp, bool watch, struct wake_l
     sp->epoch = s.epoch;
     if (sp->phase < SHARE_READING)
         sp->phase = SHARE_READING;
-    delay_write_of_trim(sp, s.log_start);
     sp->log_start = s.log_start;
     sp->high_watermark = s.high_watermark;
     sp->knows_end = s.knows_end;

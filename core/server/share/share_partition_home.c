@@ -26,6 +26,7 @@
 #include "core/server/partition/partition_outages.h"
 #include "core/server/share/dead_letters.h"
 #include "core/server/share/share_partition_priv.h"
+#include "core/server/share/trim_hold.h"
 
 #define LINGER_US 30000000    // a share partition without sessions is unloaded after this long
 #define LETTER_RANGES_MAX 256 // of one attempt
@@ -151,6 +152,10 @@ static bool prepare_call(struct share_partition *sp)
     bool writes = sp->window.unwritten && (!reads || sp->call.op == SHARE_STATE_READ);
     if (sp->calling || sp->retry_at != 0 || (!reads && !writes))
         return false;
+    if (writes && trim_holds_write(sp, sp->home->data->image)) {
+        sp->retry_at = now_of(sp) + SHARE_RETRY_US;
+        return false;
+    }
     sp->calling = true;
     sp->call = (struct share_state_call){.op = writes ? SHARE_STATE_WRITE : SHARE_STATE_READ,
                                          .key = sp->key,

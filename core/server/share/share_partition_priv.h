@@ -9,7 +9,6 @@
 #include "core/server/share/state_client.h"
 
 #define SHARE_READER_KEEP_US 1000000 // a reader that no fetch uses is closed after this long
-#define SHARE_TRIM_DELAY_US 1000000  // of the write that follows a removal of unfinished records
 #define SHARE_RETRY_US 100000        // after a failed state call, or while the log's end is unknown
 #define SHARE_LOCKS_PRESSED 100      // the lock limit while the memory budget is used up
 

@@ -2,6 +2,7 @@
 """Share groups and streams groups go on where they were after an undo, and after a restore from a backup."""
 import re
 import subprocess
+import time
 from pathlib import Path
 
 import kraft
@@ -10,10 +11,12 @@ import releases
 import replicated
 import share_wire
 import sites
+import wire
 from backups import Backup
 from share_wire import ShareSession
 from streams_member import StreamsMember
-from test_undo_offsets import SETTINGS, admin, entry_of, history
+from test_undo_offsets import SETTINGS, TOPIC, admin, entry_of, history
+from test_undo_removal import EACH_BATCH, offset_of, write
 
 QUEUES = SETTINGS | {'share.coordinator.state.topic.num.partitions': 2}
 JOBS, WORKERS = 'jobs', 'workers'
@@ -71,6 +74,44 @@ def test_the_jobs_that_a_trim_takes_from_a_running_group_wait_in_the_new_topic(c
     admin(brokers, 'topics', 'trim', JOBS, '-p', '0', '--before', '8', '--yes')
     admin(brokers, 'undo', entry_of(brokers, JOBS)['id'], '--as', 'trimmed')
     assert work(brokers, 5, 'trimmed') == [3, 4, 5, 6, 7]
+
+
+@pytest.mark.slow
+def test_after_a_trim_without_its_coordinator_a_group_repeats_jobs_instead_of_skipping_them(cluster):
+    brokers = replicated.start(cluster, 2, extra=QUEUES)
+    for topic, holder in (JOBS, 11), ('__consumer_offsets', 12), ('__share_group_state', 11):
+        brokers.create_topic(topic, [[holder]])
+    fill(brokers)
+    partition, = share_wire.join(brokers.nodes, WORKERS, 'busy', [JOBS])
+    session = ShareSession(brokers[11].port, WORKERS, [partition], 'busy')
+    session.acquire()
+    brokers[12].stop()
+    admin(brokers, 'topics', 'trim', JOBS, '-p', '0', '--before', '8', '--yes')
+    assert session.acknowledge({partition: [(8, 9, share_wire.ACCEPT)]})[partition].ack_error == wire.NONE
+    brokers[12].start()
+    admin(brokers, 'undo', entry_of(brokers, JOBS)['id'], '--as', 'trimmed')
+    assert work(brokers, 8, 'trimmed') == list(range(8))
+
+
+def test_ordinary_retention_delays_no_write_of_a_group_that_lags(cluster):
+    """One prompt round is enough, so a busy machine only takes more of them."""
+    brokers = replicated.start(cluster, 1, extra=QUEUES | {'log.retention.check.interval.ms': 50, 'log.initial.task.delay.ms': 0})
+    brokers.create_topic(TOPIC, [[11]], EACH_BATCH | {'retention.bytes': 1, 'retention.ms': -1})
+    admin(brokers, 'groups', 'reset-offsets', WORKERS, '--share', '--topic', TOPIC, '--to-earliest')
+    partition, = share_wire.join(brokers.nodes, WORKERS, 'slow', [TOPIC])
+    session = ShareSession(brokers[11].port, WORKERS, [partition], 'slow')
+
+    def is_prompt():
+        write(brokers, 1)
+        session.acquire()
+        write(brokers, 1)
+        last = offset_of(brokers, -1) - 1
+        session.acquire()
+        kraft.wait_for('the retention', lambda: offset_of(brokers, -2) == last, step=0.01)
+        began = time.monotonic()
+        assert session.acknowledge({partition: [(last, last, share_wire.ACCEPT)]})[partition].ack_error == wire.NONE
+        return time.monotonic() - began < 0.5
+    kraft.wait_for('a prompt acknowledgement', is_prompt, 30)
 
 
 @pytest.mark.slow

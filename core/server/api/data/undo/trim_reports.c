@@ -28,6 +28,7 @@ struct reporting {
     struct request *rq;
     struct trim_reports *reports; // NULL before the first
     struct slice principal;
+    time_ms now;
     struct kp_report_history_request *report; // that is being filled; NULL none
     struct hmap topics;                       // id -> struct trimmed_topic
 };
@@ -94,8 +95,8 @@ static void add_trim(struct reporting *s, const struct image_topic *t, int32_t l
     }
     struct kp_report_history_request_detail *detail = &s->report->details[s->report->details_count++];
     detail->key = SLICE_LIT(REMOVAL_TRIM);
-    detail->value =
-        slice_str(arena_printf(arena, "%d %lld %lld", index, (long long)range.from, (long long)range.to));
+    detail->value = slice_str(arena_printf(arena, "%d %lld %lld %lld", index, (long long)range.from,
+                                           (long long)range.to, (long long)s->now));
     if (s->report->details_count == REMOVAL_DETAILS_MAX)
         send_report(s);
 }
@@ -134,7 +135,7 @@ static void report_topic(struct reporting *s, struct kp_delete_records_request_d
     if (trimmed == NULL || !trimmed->is_kept)
         return;
     struct removals all = replica_removals_of(&b->env, topic_id(t));
-    const struct event *joined = removals_to_join(&all, s->principal, node_wall(b->node), undo_ms);
+    const struct event *joined = removals_to_join(&all, s->principal, s->now, undo_ms);
     for (int32_t i = 0; i < in->partitions_count; i++) {
         partition_id index = in->partitions[i].partition_index;
         bool exists = index >= 0 && index < topic_partition_count(t);
@@ -151,6 +152,7 @@ static void report_topic(struct reporting *s, struct kp_delete_records_request_d
         if (range.to <= trimmed->reported[index])
             continue;
         trimmed->reported[index] = range.to;
+        partition_note_reported_trim(p, (struct reported_trim){range.to, s->now});
         add_trim(s, t, in->partitions_count - i, index, range);
     }
     send_report(s);
@@ -162,7 +164,7 @@ void trim_reports_send(struct request *rq, struct kp_delete_records_request *in,
 {
     const struct broker_env *env = &request_broker(rq)->env;
     int64_t undo_ms = env->ops != NULL && env->ops->report_history != NULL ? replica_removed_undo_ms(env) : 0;
-    struct reporting s = {.rq = rq};
+    struct reporting s = {.rq = rq, .now = node_wall(request_broker(rq)->node)};
     if (undo_ms > 0)
         s.principal = slice_str(arena_printf(&rq->arena, "%.*s:%.*s", SLICE_ARG(rq->ctx->principal_type),
                                              SLICE_ARG(rq->ctx->principal_name)));
