@@ -30,7 +30,7 @@ static bool is_awaited(struct shard *s, const struct share_key *key, struct step
         events->items = events_list(s->image, &events->arena, &events->count);
     for (int32_t i = 0; i < events->count; i++) {
         const struct event *e = &events->items[i];
-        if (uuid_equal(e->topic_id, key->topic_id) &&
+        if (positions_may_be_in(s->image, e, key->topic_id) &&
             positions_await_share_groups(s->image, e, positions_shard_of(s->image, key->group)))
             return true;
     }

@@ -250,9 +250,36 @@ static const struct image_topic *share_state_topic(const struct image *image)
 void positions_include_share_groups(struct record_list *records, const struct image *image,
                                     const struct event *e, time_ms began)
 {
-    if (share_state_topic(image) && release_cluster_can(image, CAPABILITY_SHARE_POSITIONS, NULL))
-        event_set_detail(records, e->id, SLICE_LIT(PREFIX "share"),
-                         slice_str(arena_printf(records->arena, "%lld", (long long)began)));
+    if (!share_state_topic(image) || !release_cluster_can(image, CAPABILITY_SHARE_POSITIONS, NULL))
+        return;
+    event_set_detail(records, e->id, SLICE_LIT(PREFIX "share"),
+                     slice_str(arena_printf(records->arena, "%lld", (long long)began)));
+    struct event undo;
+    if (positions_find_undo(image, e->topic_id, &undo) && positions_have_share_groups(image, undo.id))
+        event_set_detail(records, e->id, SLICE_LIT(PREFIX "after"),
+                         slice_str(arena_printf(records->arena, "%lld", (long long)undo.id)));
+}
+
+bool positions_find_undo(const struct image *image, struct uuid topic, struct event *out)
+{
+    struct topic_origin origin;
+    return topic_origin_find(image, topic, &origin) && event_find(image, origin.event, out) &&
+           out->state == EVENT_UNDOING && uuid_equal(event_new_topic(image, out->id), topic);
+}
+
+bool positions_find_earlier(const struct image *image, log_offset id, struct event *out)
+{
+    struct slice value = event_detail(image, id, SLICE_LIT(PREFIX "after"));
+    log_offset earlier = value.len > 0 ? private_state_take_number(&value) : -1;
+    return earlier >= 0 && earlier < id && event_find(image, earlier, out);
+}
+
+bool positions_may_be_in(const struct image *image, const struct event *e, struct uuid topic)
+{
+    for (struct event at = *e; !uuid_equal(at.topic_id, topic);)
+        if (!positions_find_earlier(image, at.id, &at))
+            return false;
+    return true;
 }
 
 time_ms positions_held_since(const struct image *image, log_offset id)

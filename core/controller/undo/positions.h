@@ -8,6 +8,7 @@
 //   group SHARD N         the positions of that shard's groups, in texts numbered from 0. Those of its share
 //                         groups are under the negative SHARD of positions_of_share_groups
 //   group share           the event keeps the positions of share groups too; the time of what it records
+//   group after           the event whose undo was still filling the topic, if both keep those
 //   group SHARD restored  the id of the new topic, once the shard has stored them for it
 //   group lost            some positions found no room, or could not be read
 //
@@ -77,7 +78,7 @@ static inline partition_id positions_of_share_groups(partition_id shard)
     return -1 - shard;
 }
 
-// For a new event of a topic: appends one record if the cluster has share groups and can keep their
+// For a new event of a topic: appends up to two records if the cluster has share groups and can keep their
 // positions.
 void positions_include_share_groups(struct record_list *records, const struct image *image,
                                     const struct event *e, time_ms began);
@@ -86,6 +87,14 @@ bool positions_have_share_groups(const struct image *image, log_offset id);
 bool positions_lack_share_groups(const struct image *image, log_offset id);
 // Whether the event would still take the positions of this shard's share groups.
 bool positions_await_share_groups(const struct image *image, const struct event *e, partition_id shard);
+
+// The event whose undo, which has not ended, has created this topic.
+bool positions_find_undo(const struct image *image, struct uuid topic, struct event *out);
+// A topic can be deleted or trimmed before the share groups have got their positions in it from an undo.
+// Their positions are then still those of that undo's event, which this finds.
+bool positions_find_earlier(const struct image *image, log_offset id, struct event *out);
+// Whether it is the topic of this event, or of an earlier one in that sense.
+bool positions_may_be_in(const struct image *image, const struct event *e, struct uuid topic);
 
 // For how long after the beginning of a removal the leaders leave the stored start offsets as they were, if
 // the event still lacks them. Acknowledgements wait meanwhile.

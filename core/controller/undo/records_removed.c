@@ -9,7 +9,7 @@
 #include "core/controller/undo/positions.h"
 #include "core/protocol/gen/report_history_request.h"
 
-#define RECORDS_OF_EVENT (6 + 2 * RETENTION_KEYS) // at most, when it begins
+#define RECORDS_OF_EVENT (7 + 2 * RETENTION_KEYS) // at most, when it begins
 
 // ---- ranges -----------------------------------------------------------------------------------------------
 static struct removals removals_of(struct controller *c, struct slice name, struct uuid topic)

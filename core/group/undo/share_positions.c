@@ -25,7 +25,6 @@ enum hand_in { HAND_IN_DUE, HAND_IN_READING, HAND_IN_REPORTED };
 // An event for which the shard may have a step to take.
 struct share_event {
     log_offset id;
-    struct uuid topic;
     enum hand_in hand_in;
 };
 
@@ -41,6 +40,7 @@ struct reading {
 struct group_reading {
     struct share_group_action action;
     struct reading *whole;
+    log_offset event; // of the topic that it reads
 };
 
 static struct offset_history *history_of(struct shard *s)
@@ -48,7 +48,37 @@ static struct offset_history *history_of(struct shard *s)
     return &group_shard_of(s)->history;
 }
 
+static struct positions stored_positions(struct shard *s, log_offset id)
+{
+    struct positions list = {.arena = &s->scratch};
+    positions_read(&list, s->image, id, positions_of_share_groups(s->partition));
+    return list;
+}
+
+// A partition whose kept log is lost starts empty. Its new records must not count as finished.
+static log_offset start_in(const struct image *image, const struct event *e, struct uuid to,
+                           const struct position *p)
+{
+    struct record_loss loss;
+    if (p->offset < 0)
+        return p->offset;
+    if (e->type == EVENT_RECORDS_REMOVED)
+        return rebuilt_offer_position(image, e->id, p->partition, p->offset);
+    if (!loss_find(image, to, p->partition, SLICE_LIT(LOSS_LOG_LOST), &loss) || loss.from >= p->offset)
+        return p->offset;
+    return loss.from > 0 ? loss.from : 0;
+}
+
 // ---- handing in
+
+// Gives a position in the topic of an earlier event the place that the undos since would have given it.
+static void carry_over(const struct image *image, struct event at, struct position *p)
+{
+    struct uuid to = at.topic_id, last = to;
+    for (; !uuid_equal(p->topic, to) && positions_find_earlier(image, at.id, &at); to = at.topic_id)
+        p->offset = start_in(image, &at, to, p);
+    p->topic = last;
+}
 
 static void hand_in(struct shard *s, const struct reading *r)
 {
@@ -58,6 +88,11 @@ static void hand_in(struct shard *s, const struct reading *r)
     waiting->hand_in = r->outcome == READ_FAILED ? HAND_IN_DUE : HAND_IN_REPORTED;
     if (r->outcome == READ_FAILED)
         return;
+    struct event e;
+    if (!event_find(s->image, r->event, &e))
+        return;
+    for (int32_t i = 0; i < r->found.count; i++)
+        carry_over(s->image, e, &r->found.items[i]);
     struct slice *texts = NULL;
     int32_t count = 0;
     bool is_whole =
@@ -83,8 +118,10 @@ static log_offset start_before_removal(const struct shard *s, log_offset id, par
 }
 
 // Where the state is gone, the group starts at the beginning, for the same reason.
-static void take_starts(const struct shard *s, struct reading *r, const struct share_group_action *a)
+static void take_starts(const struct shard *s, const struct group_reading *one)
 {
+    const struct share_group_action *a = &one->action;
+    struct reading *r = one->whole;
     struct slice group = arena_dup_slice(&r->arena, a->group_id);
     for (int32_t i = 0; i < a->partitions.count; i++) {
         bool is_gone = a->errors[i] == KE_UNKNOWN_TOPIC_OR_PARTITION;
@@ -92,7 +129,7 @@ static void take_starts(const struct shard *s, struct reading *r, const struct s
             r->outcome = READ_LACKS_STATE;
         else if (!is_gone && a->errors[i] != KE_NONE)
             r->outcome = READ_FAILED;
-        log_offset start = start_before_removal(s, r->event, a->partitions.items[i].index, a->starts[i]);
+        log_offset start = start_before_removal(s, one->event, a->partitions.items[i].index, a->starts[i]);
         positions_add(&r->found, (struct position){.group = group,
                                                    .topic = a->partitions.items[i].topic,
                                                    .partition = a->partitions.items[i].index,
@@ -107,7 +144,7 @@ static void finish_reading(struct shard *s, struct shard_action *base)
     struct group_reading *one = LIST_ENTRY(base, struct group_reading, action.base);
     struct reading *r = one->whole;
     if (s)
-        take_starts(s, r, &one->action);
+        take_starts(s, one);
     else
         r->outcome = READ_FAILED;
     share_group_action_fini(&one->action);
@@ -120,47 +157,76 @@ static void finish_reading(struct shard *s, struct shard_action *base)
     mem_free(r);
 }
 
-static void read_group(struct reading *r, const struct share_group *c, struct uuid topic)
+static void read_group(struct reading *r, const struct share_group *c, const struct event *e)
 {
     struct partition_set partitions = {0};
     for (int32_t i = 0; i < c->initialized.count; i++)
-        if (uuid_equal(c->initialized.items[i].topic, topic))
+        if (uuid_equal(c->initialized.items[i].topic, e->topic_id))
             partition_set_add(&partitions, c->initialized.items[i]);
     struct group_reading *one = mem_alloc(sizeof *one);
     share_group_action_init(&one->action, c, SHARE_STATE_SUMMARIZE, partitions);
     one->action.base.finish = finish_reading;
     one->whole = r;
+    one->event = e->id;
     r->outstanding++;
     shard_act(c->group->shard, &one->action.base);
 }
 
-// False: no share group of the shard has positions in the topic.
-static bool begin_reading(struct shard *s, const struct event *e)
+static bool has_state_in(const struct group *g, struct uuid topic)
 {
-    struct reading *r = NULL;
-    size_t at = 0;
-    for (const struct hmap_slot *slot; (slot = hmap_next(&group_shard_of(s)->groups, &at));) {
-        const struct share_group *c = ((const struct group *)slot->value)->share;
-        if (!c || !share_group_has_topic(&c->initialized, e->topic_id))
-            continue;
-        if (!r) {
-            r = mem_alloc(sizeof *r);
-            *r = (struct reading){.event = e->id, .found.arena = &r->arena};
-            arena_init(&r->arena);
-        }
-        read_group(r, c, e->topic_id);
+    return g && g->share && share_group_has_topic(&g->share->initialized, topic);
+}
+
+// Reads the topic of `at` for the groups that have no state in the topic of `e`, which is the same or newer.
+static void read_groups(struct shard *s, struct reading *r, const struct event *e, const struct event *at)
+{
+    size_t next = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&group_shard_of(s)->groups, &next));) {
+        const struct group *g = slot->value;
+        if (has_state_in(g, at->topic_id) && (at->id == e->id || !has_state_in(g, e->topic_id)))
+            read_group(r, g->share, at);
     }
-    return r != NULL;
+}
+
+// A topic can be deleted again before its undo has given the groups their positions. Those would be lost, so
+// they come from the event of that undo, or from the topic before it if the event does not have them yet.
+static void add_earlier_positions(struct shard *s, struct reading *r, const struct event *e)
+{
+    struct event at = *e;
+    while (positions_find_earlier(s->image, at.id, &at) &&
+           !positions_are_restored_by(s->image, at.id, s->partition)) {
+        if (!positions_are_stored(s->image, at.id, positions_of_share_groups(s->partition))) {
+            read_groups(s, r, e, &at);
+            continue;
+        }
+        struct positions stored = {.arena = &r->arena};
+        positions_read(&stored, s->image, at.id, positions_of_share_groups(s->partition));
+        for (int32_t i = 0; i < stored.count; i++)
+            if (!has_state_in(group_find(s, stored.items[i].group), e->topic_id))
+                positions_add(&r->found, stored.items[i]);
+        return;
+    }
+}
+
+// The step stays due if no share group of the shard has positions.
+static void begin_reading(struct shard *s, const struct event *e, struct share_event *waiting)
+{
+    struct reading *r = mem_alloc(sizeof *r);
+    *r = (struct reading){.event = e->id, .found.arena = &r->arena};
+    arena_init(&r->arena);
+    read_groups(s, r, e, e);
+    add_earlier_positions(s, r, e);
+    if (r->outstanding > 0) {
+        waiting->hand_in = HAND_IN_READING;
+        return;
+    }
+    if (r->found.count > 0)
+        hand_in(s, r);
+    arena_fini(&r->arena);
+    mem_free(r);
 }
 
 // ---- the undo
-
-static struct positions stored_positions(struct shard *s, log_offset id)
-{
-    struct positions list = {.arena = &s->scratch};
-    positions_read(&list, s->image, id, positions_of_share_groups(s->partition));
-    return list;
-}
 
 // The positions of one group are adjacent. A group of another kind may have taken its id.
 static bool restore_group(struct shard *s, const struct image_topic *to, const struct position *first,
@@ -197,34 +263,17 @@ static bool restore(struct shard *s, const struct event *e, const struct image_t
     return is_restored;
 }
 
-// The event whose undo, which has not ended, has created this topic.
-static bool find_undo(const struct image *image, struct uuid topic, struct event *out)
-{
-    struct topic_origin origin;
-    return topic_origin_find(image, topic, &origin) && event_find(image, origin.event, out) &&
-           out->state == EVENT_UNDOING && uuid_equal(event_new_topic(image, out->id), topic);
-}
-
 bool share_positions_are_coming(const struct share_group *c, struct uuid topic)
 {
-    const struct shard *s = c->group->shard;
+    struct shard *s = c->group->shard;
     struct event e;
-    return find_undo(s->image, topic, &e) && share_group_has_topic(&c->initialized, e.topic_id) &&
-           positions_await_share_groups(s->image, &e, s->partition);
-}
-
-// A partition whose kept log is lost starts empty. Its new records must not count as finished.
-static log_offset start_in(const struct image *image, const struct event *e, struct uuid to,
-                           const struct position *p)
-{
-    struct record_loss loss;
-    if (p->offset < 0)
-        return p->offset;
-    if (e->type == EVENT_RECORDS_REMOVED)
-        return rebuilt_offer_position(image, e->id, p->partition, p->offset);
-    if (!loss_find(image, to, p->partition, SLICE_LIT(LOSS_LOG_LOST), &loss) || loss.from >= p->offset)
-        return p->offset;
-    return loss.from > 0 ? loss.from : 0;
+    if (!positions_find_undo(s->image, topic, &e) ||
+        !positions_await_share_groups(s->image, &e, s->partition))
+        return false;
+    struct event earlier;
+    return share_group_has_topic(&c->initialized, e.topic_id) ||
+           (positions_find_earlier(s->image, e.id, &earlier) &&
+            hmap_get_u64(&history_of(s)->share_events, (uint64_t)e.id));
 }
 
 void share_positions_set_starts(struct shard *s, struct share_group_action *a)
@@ -232,7 +281,8 @@ void share_positions_set_starts(struct shard *s, struct share_group_action *a)
     for (int32_t i = 0; i < a->partitions.count; i++) {
         struct uuid to = a->partitions.items[i].topic;
         struct event e;
-        if ((i > 0 && uuid_equal(to, a->partitions.items[i - 1].topic)) || !find_undo(s->image, to, &e))
+        if ((i > 0 && uuid_equal(to, a->partitions.items[i - 1].topic)) ||
+            !positions_find_undo(s->image, to, &e))
             continue;
         struct positions list = stored_positions(s, e.id);
         for (const struct position *p = list.items; p && p < list.items + list.count; p++) {
@@ -255,8 +305,8 @@ static bool go_on(struct shard *s, struct share_event *waiting)
         return false;
     bool is_possible = positions_have_share_groups(s->image, e.id) && share_groups_enabled(s->image, NULL);
     if (is_possible && positions_await_share_groups(s->image, &e, s->partition)) {
-        if (waiting->hand_in == HAND_IN_DUE && begin_reading(s, &e))
-            waiting->hand_in = HAND_IN_READING;
+        if (waiting->hand_in == HAND_IN_DUE)
+            begin_reading(s, &e, waiting);
         if (waiting->hand_in != HAND_IN_DUE)
             return true;
     }
@@ -303,7 +353,7 @@ bool share_positions_follow(struct shard *s, const struct event *e)
     if (!positions_have_share_groups(s->image, e->id))
         return false;
     if (!hmap_get_u64(&h->share_events, (uint64_t)e->id)) {
-        struct share_event first_seen = {.id = e->id, .topic = e->topic_id};
+        struct share_event first_seen = {.id = e->id};
         hmap_put_u64(&h->share_events, (uint64_t)e->id, mem_dup(&first_seen, sizeof first_seen));
     }
     shard_timer_start(s, &h->share_review, 0, review);
@@ -313,9 +363,12 @@ bool share_positions_follow(struct shard *s, const struct event *e)
 bool share_positions_are_awaited(struct shard *s, struct uuid topic)
 {
     size_t at = 0;
-    for (const struct hmap_slot *slot; (slot = hmap_next(&history_of(s)->share_events, &at));)
-        if (uuid_equal(((const struct share_event *)slot->value)->topic, topic))
+    for (const struct hmap_slot *slot; (slot = hmap_next(&history_of(s)->share_events, &at));) {
+        struct event e;
+        if (event_find(s->image, ((const struct share_event *)slot->value)->id, &e) &&
+            positions_may_be_in(s->image, &e, topic))
             return true;
+    }
     return false;
 }
 

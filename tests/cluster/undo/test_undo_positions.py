@@ -16,7 +16,7 @@ from backups import Backup
 from share_wire import ShareSession
 from streams_member import StreamsMember
 from test_undo_offsets import SETTINGS, TOPIC, admin, entry_of, history
-from test_undo_removal import EACH_BATCH, offset_of, write
+from test_undo_removal import EACH_BATCH, QUICK, offset_of, write
 
 QUEUES = SETTINGS | {'share.coordinator.state.topic.num.partitions': 2}
 JOBS, WORKERS = 'jobs', 'workers'
@@ -41,7 +41,9 @@ def work(brokers, count, topic=JOBS):
 
 
 def count_tombstones(node):
-    segments = Path(node.data).glob('__share_group_state-*/*.log')
+    segments = list(Path(node.data).glob('__share_group_state-*/*.log'))
+    if not segments:
+        return 0
     dump = subprocess.check_output([kraft.tool('kraft-dump'), 'log', '--records', *segments], text=True)
     return len(re.findall(r'value\W+null', dump))
 
@@ -95,7 +97,7 @@ def test_after_a_trim_without_its_coordinator_a_group_repeats_jobs_instead_of_sk
 
 def test_ordinary_retention_delays_no_write_of_a_group_that_lags(cluster):
     """One prompt round is enough, so a busy machine only takes more of them."""
-    brokers = replicated.start(cluster, 1, extra=QUEUES | {'log.retention.check.interval.ms': 50, 'log.initial.task.delay.ms': 0})
+    brokers = replicated.start(cluster, 1, extra=QUEUES | QUICK)
     brokers.create_topic(TOPIC, [[11]], EACH_BATCH | {'retention.bytes': 1, 'retention.ms': -1})
     admin(brokers, 'groups', 'reset-offsets', WORKERS, '--share', '--topic', TOPIC, '--to-earliest')
     partition, = share_wire.join(brokers.nodes, WORKERS, 'slow', [TOPIC])
@@ -131,6 +133,30 @@ def test_an_undo_waits_for_a_share_coordinator_that_was_down_at_the_deletion(clu
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize('absent', ['__share_group_state', '__consumer_offsets'])
+@pytest.mark.parametrize('is_kept', [False, True], ids=['unread', 'kept'])
+def test_the_jobs_still_wait_if_the_topic_is_deleted_again_before_its_undo_ends(cluster, absent, is_kept):
+    brokers = replicated.start(cluster, 2, extra=QUEUES)
+    for topic in JOBS, '__consumer_offsets', '__share_group_state':
+        brokers.create_topic(topic, [[12 if topic == absent else 11]])
+    waiting = fill(brokers)
+    if not is_kept:
+        brokers[12].stop()
+    admin(brokers, 'topics', 'delete', JOBS, '--yes')
+    if is_kept:
+        kraft.wait_for('the end of the old state', lambda: sum(map(count_tombstones, brokers.nodes)) == 1)
+        brokers[12].stop()
+    first = entry_of(brokers, JOBS)['id']
+    assert admin(brokers, 'undo', first, '--timeout', '1', check=False).returncode == 1
+    brokers.wait_leader(JOBS)
+    admin(brokers, 'topics', 'delete', JOBS, '--yes')
+    kraft.wait_for('the end of the undo', lambda: all(e['state'] != 'undoing' for e in history(brokers)))
+    brokers[12].start()
+    admin(brokers, 'undo', entry_of(brokers, JOBS)['id'])
+    assert work(brokers, len(waiting)) == waiting
+
+
+@pytest.mark.slow
 def test_beside_an_older_broker_the_undo_ends_and_says_that_it_has_no_starts(cluster):
     brokers = replicated.start(cluster, 2, extra=QUEUES)
     releases.restart_as(brokers[12], releases.release_tools('0.6.0') / 'kraft-server')
@@ -160,6 +186,7 @@ def test_a_restore_sets_the_starts_also_later_and_refuses_a_namesake_of_another_
     assert work(site, len(waiting), 'again') == waiting
 
 
+@pytest.mark.slow
 def test_an_older_tool_does_not_restore_a_share_group_as_a_consumer_group(cluster, tmp_path):
     older = releases.release_tools('0.6.0') / 'kraft-admin'
     site = sites.Site([cluster.single(extra=sites.SINGLE | QUEUES)])
