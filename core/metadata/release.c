@@ -54,6 +54,7 @@ static const struct {
     [CAPABILITY_STORED_DEFAULTS] = {RELEASE_0_6, false, "follow the cluster's defaults", NULL, NULL},
     [CAPABILITY_TIMELINE] = {RELEASE_0_6, false, "record changes", NULL, NULL},
     [CAPABILITY_SHARE_POSITIONS] = {RELEASE_0_7, false, "keep the positions of share groups", NULL, NULL},
+    [CAPABILITY_TIER_CUTS] = {RELEASE_0_7, false, "cut a remote tier", NULL, NULL},
 };
 
 // What the first release registers, in its order. Frozen: it does not follow feature_ranges().

@@ -78,6 +78,7 @@ enum capability {
     CAPABILITY_STORED_DEFAULTS, // a broker tells and obeys the defaults of topics; stock nodes lack it too
     CAPABILITY_TIMELINE,        // an active controller records what changes; stock nodes lack it too
     CAPABILITY_SHARE_POSITIONS, // an undo keeps the positions of share groups; stock nodes lack it too
+    CAPABILITY_TIER_CUTS,       // a failback lowers the remote end; stock nodes lack it too
     CAPABILITY_COUNT
 };
 

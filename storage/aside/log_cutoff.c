@@ -51,6 +51,38 @@ static int add_part(struct partition_log *log, struct plog_cutoff *c, unsigned i
     return 0;
 }
 
+// Sets *start to the first offset of the transactions that are open at `fork`, if that is lower.
+static int lower_to_open(struct partition_log *log, log_offset fork, log_offset *start, struct errmsg *msg)
+{
+    struct producer_states *states = producer_states_new();
+    int rc = plog__producers_at(log, fork, states, msg);
+    log_offset open = rc == 0 ? producer_states_first_open(states) : -1;
+    producer_states_free(states);
+    if (open >= 0 && open < fork)
+        *start = open;
+    return rc;
+}
+
+int plog_find_tail_start(struct partition_log *log, log_offset fork, log_offset *start, struct errmsg *msg)
+{
+    *start = fork;
+    if (log->no_producers || log->loaded->count == 0 || fork < plog__load(&log->start))
+        return 0;
+    int rc = lower_to_open(log, fork, start, msg);
+    return rc == ERR_CORRUPT ? 0 : rc;
+}
+
+struct log_dir *plog_cutoff_place(const struct partition_log *log, char path[LAYOUT_PATH_BYTES])
+{
+    plog__dir(log, path);
+    return log->dir;
+}
+
+bool plog_cutoff_make_room(struct log_dir *dir, uint64_t bytes, enum aside_reason reason, uint64_t *evicted)
+{
+    return bytes == 0 || log_dir__has_room(dir, bytes) || log_aside_make_room(dir, bytes, reason, evicted);
+}
+
 // Sets c->begin, and *from to where the copy begins. Damage that hides the producers must not keep the rest
 // from being saved.
 static int find_tail_start(struct partition_log *log, struct plog_cutoff *c, log_offset *from,
@@ -62,12 +94,7 @@ static int find_tail_start(struct partition_log *log, struct plog_cutoff *c, log
         c->begin = plog__load(&log->start);
     if (log->no_producers || fork <= plog__load(&log->start))
         return 0;
-    struct producer_states *states = producer_states_new();
-    int rc = plog__producers_at(log, fork, states, msg);
-    log_offset open = rc == 0 ? producer_states_first_open(states) : -1;
-    producer_states_free(states);
-    if (open >= 0 && open < fork)
-        *from = open;
+    int rc = lower_to_open(log, fork, from, msg);
     if (rc == 0)
         c->begin = *from;
     return rc == ERR_CORRUPT ? 0 : rc;
@@ -101,10 +128,9 @@ int plog_cutoff_begin(struct partition_log *log, struct plog_cutoff *c, struct e
     if (rc)
         return rc;
     struct log_loaded *l = log->loaded;
-    c->dir = log->dir;
+    c->dir = plog_cutoff_place(log, c->path);
     c->generation = l->generation;
     c->end = plog__load(&log->end);
-    plog__dir(log, c->path);
     if (l->count == 0 || (saved_from(c) >= c->end && !c->whole))
         return 0;
     unsigned first = c->whole ? 0 : plog__segment_index(log, c->offset);
@@ -156,10 +182,9 @@ int plog_cutoff_run(struct plog_cutoff *c, struct errmsg *msg)
         file_cache_sync_dir(c->dir->files, fs, log_dir_path(c->dir)); // the partition's directory may be new
     for (unsigned i = 0; i < c->unsynced_count && rc == 0; i++)
         rc = plog__sync(c->unsynced[i]);
-    uint64_t bytes = c->parts_bytes;
     // Else each attempt would leave another copy of the first parts.
-    if (rc == 0 && c->needs_room && bytes > 0 && !log_dir__has_room(c->dir, bytes) &&
-        !log_aside_make_room(c->dir, bytes, c->reason, &c->dropped_bytes))
+    if (rc == 0 && c->needs_room &&
+        !plog_cutoff_make_room(c->dir, c->parts_bytes, c->reason, &c->dropped_bytes))
         rc = ERR_NOSPACE;
     for (unsigned i = 0; i < c->parts_count && goes_on(c, rc); i++)
         rc = copy_part(c, &c->parts[i]);

@@ -56,6 +56,14 @@ int plog_cutoff_run(struct plog_cutoff *cutoff, struct errmsg *msg);
 int plog_truncate_to_cutoff(struct partition_log *log, struct plog_cutoff *cutoff, struct errmsg *msg);
 void plog_cutoff_fini(struct plog_cutoff *cutoff);
 
+// Where the tail of this fork begins: at the first transaction that was open there. The fork itself if the
+// loaded log does not tell. With the lock.
+int plog_find_tail_start(struct partition_log *log, log_offset fork, log_offset *start, struct errmsg *msg);
+// The directory of the log's cutoff files, and its log directory. With the lock.
+struct log_dir *plog_cutoff_place(const struct partition_log *log, char path[LAYOUT_PATH_BYTES]);
+// Whether cutoff files of this size fit, if need be after evicting lesser ones. Adds those to *evicted.
+bool plog_cutoff_make_room(struct log_dir *dir, uint64_t bytes, enum aside_reason reason, uint64_t *evicted);
+
 // For the truncations. `cutoff` may be NULL: then they are plog_truncate_to and plog_truncate_fully.
 struct segment;
 int plog__truncate_to(struct partition_log *log, log_offset offset, struct plog_cutoff *cutoff,

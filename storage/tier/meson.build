@@ -11,6 +11,7 @@ storage_sources += files(
   'manifest.c',
   'head_copy.c',
   'store_lease.c',
+  'segment_download.c',
   'segment_upload.c',
   'span.c',
   'store.c',

@@ -10,6 +10,7 @@
 #include "core/config/check.h"
 #include "core/config/tier_config.h"
 #include "core/controller/tier/tier_store.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/metadata/private_state.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/adopt_store_request.h"
@@ -87,6 +88,17 @@ static enum kafka_error check_leader(const struct controller *c, broker_id id, c
     return p->leader == id ? KE_NONE : KE_NOT_LEADER_OR_FOLLOWER;
 }
 
+// A copy whose tier reaches beyond the cut of a failback may give up all of it, and begin anew.
+static bool may_lower_start(const struct controller *c, const commit *in, const struct remote_head *now,
+                            const struct remote_head *next)
+{
+    struct mirrored_topic origin;
+    if (next->objects > 0 || !mirrored_topic_of(c->image, in->topic_id, &origin))
+        return false;
+    struct mirrored_partition p = mirrored_partition_of(c->image, in->topic_id, &origin, in->partition_index);
+    return p.mode == MIRROR_MODE_COPY && p.cut_epoch >= 0 && now->end > p.cut_offset;
+}
+
 static void decide(struct controller *c, broker_id id, const commit *in, const struct remote_head *next,
                    struct kp_commit_remote_heads_response_result *out, struct record_list *records)
 {
@@ -103,7 +115,8 @@ static void decide(struct controller *c, broker_id id, const commit *in, const s
         out->error_code = KE_INVALID_UPDATE_VERSION;
         return;
     }
-    if (next->id.sequence <= now.id.sequence || next->start < now.start) {
+    if (next->id.sequence <= now.id.sequence ||
+        (next->start < now.start && !may_lower_start(c, in, &now, next))) {
         out->error_code = KE_INVALID_REQUEST;
         return;
     }

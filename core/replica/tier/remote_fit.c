@@ -5,6 +5,8 @@
 enum remote_fit remote_fit_of(const struct local_log *log, const struct remote_head *head)
 {
     bool is_empty = log->local_start == log->log_end;
+    if (log->precedes_cut && log->log_start < log->local_start && head->end < log->local_start)
+        return REMOTE_CUT_OFF;
     if (head->objects > 0 && is_empty && !log->has_prefix && log->log_start < log->log_end &&
         log->log_end <= head->end)
         return REMOTE_UNANCHORED;
@@ -28,9 +30,11 @@ static bool is_far_behind(const struct local_log *log, const struct remote_head 
 enum remote_restart remote_restart_of(const struct local_log *log, const struct remote_head *head,
                                       bool in_sync)
 {
-    enum remote_fit fit = head->objects > 0 ? remote_fit_of(log, head) : REMOTE_FITS;
-    if (fit == REMOTE_UNANCHORED)
+    enum remote_fit fit = remote_fit_of(log, head);
+    if (fit == REMOTE_UNANCHORED || fit == REMOTE_CUT_OFF)
         return REMOTE_RESTART_REQUIRED;
+    if (head->objects == 0)
+        return REMOTE_RESTART_NO;
     // Producers wait for an in-sync replica, so it never waits for the store if its leader can serve it.
     bool preferred = fit == REMOTE_DIVERGED || (fit == REMOTE_BEHIND && !in_sync && is_far_behind(log, head));
     return preferred ? REMOTE_RESTART_PREFERRED : REMOTE_RESTART_NO;

@@ -8,6 +8,8 @@
 #include "core/metadata/mirror/copied.h"
 #include "core/metadata/release.h"
 #include "core/server/partition/partition_query.h"
+#include "core/server/upkeep/tier/tier_resyncer.h"
+#include "core/server/upkeep/upkeep.h"
 #include "storage/dir/log_dir.h"
 
 #define RETRY_MS_FIRST 20
@@ -242,6 +244,12 @@ static void open_work(struct node_job *j)
     t->err = partition_mirror_open(t->partition, t->epoch, &t->at, node_wall(t->node), &t->why);
 }
 
+static void remote_last_work(struct node_job *j)
+{
+    struct copy_task *t = LIST_ENTRY(j, struct copy_task, job);
+    t->err = partition_mirror_read_remote_last(t->partition, &t->at, node_wall(t->node), &t->why);
+}
+
 static void fork_work(struct node_job *j)
 {
     struct copy_task *t = LIST_ENTRY(j, struct copy_task, job);
@@ -266,6 +274,13 @@ static void appended(struct copy *c, const struct mirror_position *after)
     copy__proceed(c);
 }
 
+static struct copy_task *task_new(struct copy *c, void (*work)(struct node_job *j), size_t records_bytes);
+
+static bool may_have_remote_last(const struct copy *c, const struct mirror_position *at)
+{
+    return c->service->broker->store != NULL && !c->stop && !at->empty && !at->has_last;
+}
+
 static void finish_task(struct copy *c, const struct copy_task *t)
 {
     if (t->err == ERR_STATE && t->job.work == open_work) {
@@ -274,6 +289,10 @@ static void finish_task(struct copy *c, const struct copy_task *t)
         fail_locally(c, t->why.text[0] ? t->why.text : err_text(t->err));
     } else if (t->job.work == append_work) {
         appended(c, &t->at);
+    } else if (t->job.work == open_work && may_have_remote_last(c, &t->at)) {
+        c->at = t->at;
+        node_pool_run(tier_resyncer_pool(c->service->broker->upkeep->resyncer),
+                      &task_new(c, remote_last_work, 0)->job);
     } else {
         c->at = t->at;
         c->fork = t->fork;

@@ -117,6 +117,10 @@ int partition_truncate_locked(struct partition *p, const struct follower_positio
     const struct truncation_plan plan = truncation_plan(&facts, at, a);
     if (plan.step == TRUNCATION_REQUEST_RESYNC)
         return request_resync(p, at, a, plan.offset, why);
+    // The leader has cut the tier before its log. Under the old head, this log would restart at the old end.
+    if (plan.step == TRUNCATION_CUT && plan.cutoff == TRUNCATION_SAVES_FOR_MIRROR &&
+        partition_mirror_awaits_tier_locked(p))
+        return err_set(why, ERR_AGAIN, "this broker has yet to learn that a failback has cut the tier");
     bool sets_aside = plan.step == TRUNCATION_SET_ASIDE;
     if (plan.lost_from >= 0)
         partition_store_removal_locked(p, sets_aside ? REPORT_EMPTIED : REPORT_TRUNCATED, plan.lost_from,

@@ -3,6 +3,7 @@ server_sources += files(
   'tier.c',
   'tier_branch.c',
   'tier_commits.c',
+  'tier_cut.c',
   'tier_figures.c',
   'tier_garbage.c',
   'tier_lease.c',

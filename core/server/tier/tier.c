@@ -145,7 +145,7 @@ static struct task_next scan_step(struct task *scheduled)
         mutex_unlock(&p->lock);
         partition_unref(p);
         item->backlog = v.backlog;
-        item->has_work = v.leads && (v.uploadable || v.roll_due || v.log_start > item->start);
+        item->has_work = v.leads && (v.uploadable || v.roll_due || v.cuts || v.log_start > item->start);
     }
     return task_next(TASK_DONE);
 }

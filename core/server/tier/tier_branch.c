@@ -245,8 +245,7 @@ int tier__publish(struct tier_step *step)
 }
 
 // ---- a manifest that is gone ----------------------------------------------------------------------------
-// Keeps the segments that end at or below `end`.
-static int cut_manifest(struct tier_step *step, struct remote_manifest *m, log_offset end)
+int tier__cut_manifest(struct tier_step *step, struct remote_manifest *m, log_offset end)
 {
     m->segments_count = remote_entry_search(m->segments, m->segments_count, end);
     while (m->segments_count == 0 && m->pages_count > 0) {
@@ -281,7 +280,7 @@ static int replace_manifest(struct tier_step *step)
     } else if (rc == 0) {
         rc = remote_manifest_load(step->store, &latest.head, index, &m, &step->call, &step->msg);
     }
-    rc = rc ? rc : cut_manifest(step, &m, head->end);
+    rc = rc ? rc : tier__cut_manifest(step, &m, head->end);
     struct remote_entry sum = remote_manifest_summary(&m);
     if (rc == 0 && sum.objects > 0 && sum.end != head->end)
         rc = err_set(&step->msg, ERR_NOTFOUND, "its successor does not continue this log");

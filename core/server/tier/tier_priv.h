@@ -27,6 +27,7 @@
 #include "core/server/controller_client/controller_channel.h"
 #include "core/server/broker/broker.h"
 #include "core/server/partition/partition_priv.h"
+#include "core/server/partition/tier/partition_tier.h"
 #include "core/server/scheduler/scheduler.h"
 #include "core/server/tier/tier.h"
 #include "storage/log/tier/log_export.h"
@@ -179,6 +180,8 @@ struct tier_view {
     struct plog_backlog backlog; // from there; empty unless the partition uploads
     bool uploadable;             // its first segment is due, and below the last stable offset
     bool roll_due;               // the active segment has reached the upload interval
+    bool cuts;                   // a failback waits for the tier to give up its tail
+    struct tier_cut cut;         // then: what it asks for
 };
 
 // One step of a task.
@@ -273,8 +276,11 @@ int tier__check_branch(struct tier_step *step, struct tier_objects *head_copies)
 int tier__leave_branch(struct tier_step *step, int64_t highest); // ERR_FENCED, as above
 // The head's manifest. If it is gone and can be replaced, that is proposed: ERR_FENCED.
 int tier__load_manifest(struct tier_step *step, struct remote_manifest *out);
+// Keeps the segments that end at or below `end`.
+int tier__cut_manifest(struct tier_step *step, struct remote_manifest *m, log_offset end);
 
-// ---- tier_upload.c, tier_retention.c ----
+// ---- tier_cut.c, tier_upload.c, tier_retention.c ----
+int tier__cut(struct tier_step *step);
 int tier__upload(struct tier_step *step);
 int tier__expire(struct tier_step *step);
 

@@ -2,14 +2,14 @@
 // A leader's step, and the life of a proposal.
 //
 // A step ends at its first proposal. In order: turn the tier off, claim it, publish the head copy,
-// delete what is due, apply retention, upload.
+// delete what is due, cut for a failback, apply retention, upload.
 #include "core/server/tier/tier_priv.h"
 
 #include "core/base/backoff.h"
 #include "core/base/mem.h"
 #include "core/metadata/release.h"
 #include "core/recovery/generation.h"
-#include "core/server/partition/tier/partition_tier.h"
+#include "core/server/partition/mirror/partition_mirror.h"
 #include "core/server/replicas/replica_manager.h"
 
 #define DELAY_MS_MAX (10LL * 366 * 86400000) // any longer one means never
@@ -238,6 +238,10 @@ struct tier_view tier__view_locked(const struct tier *t, struct partition *p, lo
     v.log_end = p->state.log_end;
     v.kept_from = v.tier_resyncing ? remote_end : v.local_start;
     v.upload_from = remote_end > v.local_start ? remote_end : v.local_start;
+    if (p->tier != NULL)
+        v.cut = p->tier->cut;
+    v.cuts = v.cut.epoch > 0 && v.cut.epoch == v.epoch && restriction_holds(set, RESTRICTION_CUT_DUE) &&
+             !v.tier_resyncing && remote_end > v.cut.begin;
     if (v.tier_resyncing || !v.config.enabled || v.config.frozen || !plog_is_loaded(p->log))
         return v;
     time_ms now = node_wall(t->broker->node);
@@ -257,6 +261,14 @@ static void look(struct tier_step *step)
     mutex_lock(&step->p->lock);
     step->view = tier__view_locked(step->tier, step->p, step->task->head.end);
     mutex_unlock(&step->p->lock);
+}
+
+static bool is_awaited_by_mirror(struct partition *p)
+{
+    mutex_lock(&p->lock);
+    bool is_awaited = p->mirror != NULL && p->log != NULL && partition_mirror_awaits_tier_locked(p);
+    mutex_unlock(&p->lock);
+    return is_awaited;
 }
 
 // The image may lag behind this task's own commits.
@@ -332,6 +344,8 @@ static int serve(struct tier_step *step)
     }
     rc = clean(step);
     if (rc == 0 && task->state != TIER_COMMITTING)
+        rc = tier__cut(step);
+    if (rc == 0 && task->state != TIER_COMMITTING)
         rc = tier__expire(step);
     if (rc == 0 && task->state != TIER_COMMITTING)
         rc = tier__upload(step);
@@ -352,6 +366,8 @@ static int lead(struct tier_step *step)
     task->delete_delay_ms = step->view.delete_delay_ms;
     bool is_off = remote_head_is_off(&task->head);
     if (is_off && !step->view.config.enabled && !may_have_lost_head(step)) {
+        if (is_awaited_by_mirror(step->p)) // its start lies beyond the fork
+            return tier__cut(step);
         task->state = TIER_FINISHED;
         return 0;
     }

@@ -15,7 +15,6 @@ import confluent_kafka
 import kraft
 import monitoring
 import pytest
-import remote_wire
 import txn_wire
 import wire
 from sites import SINGLE, Site, keyed, until, wait_equal
@@ -275,36 +274,6 @@ def test_a_failback_cuts_all_of_a_partition_that_was_never_mirrored(east, west):
     west.write('grown', b'new', partition=1)
     wait_equal(west, east, 'grown', 2)
     assert len(cutoff_files(east, 'grown')) == 1
-
-
-def test_a_failback_stops_if_the_tier_starts_beyond_the_fork(east, west):
-    east.create_topic('expired', [[1]], {'remote.storage.enable': 'true', 'internal.segment.bytes': 1024, 'local.retention.bytes': 1})
-    west.mirror('expired', east)
-    west.promote('expired', '--force')
-    west.write('expired', b'new')
-    east.write('expired', *[b'v' * 600] * 4)
-    with wire.Client(east[1].port) as client:
-        until('local retention', lambda: remote_wire.list_offset(client, 'expired', remote_wire.LOCAL_START).offset >= 3)
-        assert client.delete_records('expired', 4) == (4, wire.NONE)
-    until('an empty tier', lambda: json.loads(east.admin('tier', 'status', 'expired', '-o', 'json').stdout)['topics'][0]['remote_segments'] == 0)
-    done = west.admin('mirror', 'reverse', 'expired', check=False)
-    assert done.returncode == 1 and 'uploaded' in done.stderr
-    assert 'uploaded' in east.wait_partition('expired', 'expired', state='stopped')['reason']
-
-
-@pytest.mark.slow
-def test_a_drill_writes_nothing_behind_a_tail_that_cannot_be_cut(east, west):
-    east.create_topic('uncut', [[1]], {'remote.storage.enable': 'true', 'internal.segment.bytes': 1024, 'local.retention.bytes': 1})
-    west.mirror('uncut', east)
-    west.promote('uncut', '--force')
-    east.write('uncut', *[b'v' * 600] * 4)
-    with wire.Client(east[1].port) as client:
-        until('local retention', lambda: remote_wire.list_offset(client, 'uncut', remote_wire.LOCAL_START).offset >= 3)
-        west.admin('mirror', 'reverse', 'uncut', check=False)
-        east.wait_partition('uncut', 'uncut', state='stopped')
-        assert east.admin('mirror', 'drill', 'uncut', '--wait', '1', check=False).returncode == 1
-        until('the reason', lambda: 'no writes of a drill' in str(east.status('uncut')))
-        assert client.produce('uncut', wire.batch())[0] == wire.POLICY_VIOLATION
 
 
 def test_a_switch_and_back_leaves_what_only_the_standby_has_kept(east, west):

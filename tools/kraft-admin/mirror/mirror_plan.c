@@ -294,16 +294,24 @@ static void compare_logs(struct planner *p, struct original *o)
                      SLICE_ARG(o->copy->name), s->index, s->failure);
 }
 
-static bool source_compares(struct planner *p)
+// Whether no broker of the source runs a release up to `level`. Those before 0.4.0 do not tell theirs.
+static bool source_is_after(struct planner *p, enum release_level level)
 {
     if (!p->releases.told.data)
         p->releases = releases_read(p->source);
-    bool compares = true;
+    bool is_after = true;
     for (int32_t i = 0; i < p->all.brokers_count; i++) {
         struct slice release = kp_tag_find_release(p->releases.told, p->all.brokers[i].node_id);
-        compares &= release.len > 0 && !slice_equal_str(release, release_name(RELEASE_0_4));
+        is_after &= release.len > 0;
+        for (int16_t older = RELEASE_0_4; older <= (int16_t)level; older++)
+            is_after &= !slice_equal_str(release, release_name(older));
     }
-    return compares;
+    return is_after;
+}
+
+static bool source_compares(struct planner *p)
+{
+    return source_is_after(p, RELEASE_0_4);
 }
 
 // Earlier releases cut at the fork whatever lies below it, and empty a compacted log that has a tail.
@@ -352,13 +360,13 @@ static log_offset plan_cut(struct planner *p, const struct original *o, int32_t 
                             (json_int_t)cut, "records", (json_int_t)records, "bytes",
                             mirror_number(estimate_bytes(p, o, at, records)), "copied_anew", anew, "uploaded",
                             uploaded));
-    if (uploaded)
-        plan_say(p, "notes",
-                 SLICE_FMT
-                 "-%d has uploaded records beyond the fork to its tier, where they cannot be cut. It becomes "
-                 "read-only and stops. Save them with 'consume --offset %lld', then delete the topic there, "
-                 "and it is copied anew.",
-                 SLICE_ARG(name), index, (long long)cut);
+    if (uploaded && !source_is_after(p, RELEASE_0_6))
+        plan_say(
+            p, "obstacles",
+            SLICE_FMT
+            "-%d has uploaded records beyond the fork to its tier, and only Kraft 0.7 or later sets those "
+            "aside. Upgrade the source, or leave the topic out with --topics",
+            SLICE_ARG(name), index);
     return cut;
 }
 

@@ -195,6 +195,13 @@ static bool has_fork(const struct partition *p)
            (fork < p->state.log_end && (open < 0 || open >= fork));
 }
 
+bool partition_mirror_ends_in_copy_locked(const struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    const struct mirrored_partition *role = &p->mirror->role;
+    return role->mode == MIRROR_MODE_COPY || (role->mode == MIRROR_MODE_PROMOTED && !has_fork(p));
+}
+
 static int write_marker_locked(struct mirror_op *op, int64_t producer_id, int16_t producer_epoch,
                                struct errmsg *why)
 {

@@ -54,6 +54,9 @@ void partition_mirror_note(struct partition *p, leader_epoch epoch, const struct
 // cut is not possible. Blocks.
 int partition_mirror_open(struct partition *p, leader_epoch epoch, struct mirror_position *at, time_ms now,
                           struct errmsg *why);
+// Completes `at` where only the tier has the copy's last batch. Blocks, and waits for the store.
+int partition_mirror_read_remote_last(struct partition *p, struct mirror_position *at, time_ms now,
+                                      struct errmsg *why);
 // Stamps the epoch on the batches, in place, and appends them if the log ends at `log_end`. ERR_AGAIN:
 // nothing was done, because it would block.
 int partition_mirror_try_append(struct partition *p, leader_epoch epoch, log_offset log_end,
@@ -91,6 +94,18 @@ struct mirror_cut partition_mirror_cut_locked(const struct partition *p); // for
 // Says in `keep` under which reason that cut saves the records.
 struct plog_cutoff;
 void partition_mirror_name_cutoff_locked(const struct partition *p, struct plog_cutoff *cutoff);
+// Whether the tier, as this broker knows it, still has records of a copy's due cut.
+bool partition_mirror_awaits_tier_locked(const struct partition *p);
+// Whether the head has only what was uploaded before the last cut.
+struct remote_head;
+bool partition_mirror_head_precedes_cut_locked(const struct partition *p, const struct remote_head *head);
+// Whether there is a cut at or above `offset`, and the loaded log has nothing that was written since.
+bool partition_mirror_precedes_cut_locked(const struct partition *p, log_offset offset);
+// Whether the last cut came after the epoch `older`, and no later than `newer`.
+bool partition_mirror_is_cut_between_locked(const struct partition *p, leader_epoch older,
+                                            leader_epoch newer);
+// Whether the next batch is for the mirror to write: a copied one, or a marker of the fork.
+bool partition_mirror_ends_in_copy_locked(const struct partition *p);
 void partition_mirror_resign_locked(struct partition *p); // another replica may change the log from now on
 
 #endif

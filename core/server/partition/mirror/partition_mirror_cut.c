@@ -9,6 +9,7 @@
 #include "storage/aside/log_cutoff.h"
 #include "storage/log/log_visit.h"
 #include "storage/repair/log_verify.h"
+#include "storage/tier/segment_download.h"
 
 // Whether the log ends in older epochs beyond the cut, or starts beyond a cut that was never made. A record
 // of a later epoch shows that it was made, wherever gaps or the log start let that epoch begin.
@@ -48,6 +49,74 @@ void partition_mirror_name_cutoff_locked(const struct partition *p, struct plog_
 {
     MUST_HOLD(&p->lock);
     name_cut(&p->mirror->role, cutoff);
+}
+
+bool partition_mirror_precedes_cut_locked(const struct partition *p, log_offset offset)
+{
+    MUST_HOLD(&p->lock);
+    const struct mirrored_partition *role = &p->mirror->role;
+    return role->cut_epoch >= 0 && offset <= role->cut_offset &&
+           partition_mirror__start_of_epoch(p, role->cut_epoch) == p->state.log_end;
+}
+
+bool partition_mirror_is_cut_between_locked(const struct partition *p, leader_epoch older, leader_epoch newer)
+{
+    MUST_HOLD(&p->lock);
+    leader_epoch cut = p->mirror->role.cut_epoch;
+    return cut >= 0 && older < cut && cut <= newer;
+}
+
+bool partition_mirror_head_precedes_cut_locked(const struct partition *p, const struct remote_head *head)
+{
+    MUST_HOLD(&p->lock);
+    const struct mirrored_partition *role = &p->mirror->role;
+    return head->objects > 0 ? head->last_epoch < role->cut_epoch : !role->cut_done;
+}
+
+static bool may_cut_tier(const struct partition *p)
+{
+    const struct mirrored_partition *role = &p->mirror->role;
+    return role->mode == MIRROR_MODE_COPY && role->cut_kind == CUT_OF_TAIL && p->env != NULL &&
+           p->env->store != NULL;
+}
+
+bool partition_mirror_awaits_tier_locked(const struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    const struct remote_head *head = partition_head_locked(p);
+    return head != NULL && may_cut_tier(p) && head->end > p->mirror->role.cut_offset &&
+           partition_mirror_head_precedes_cut_locked(p, head) &&
+           (!plog_is_loaded(p->log) || partition_mirror__is_cut_due(p));
+}
+
+// The store wins over every replica, so it would bring back a tail that only the log has lost. Even a head
+// without objects would raise the log start. The tier is therefore cut first, by its own task.
+static int await_tier_locked(struct mirror_op *op, struct errmsg *why)
+{
+    MUST_HOLD(&op->p->lock);
+    struct partition *p = op->p;
+    const struct remote_head *head = partition_head_locked(p);
+    log_offset fork = p->mirror->role.cut_offset, begin = fork;
+    if (head == NULL || !partition_mirror_head_precedes_cut_locked(p, head))
+        return 0;
+    if (partition_fit_locked(p, head) == REMOTE_CUT_OFF) {
+        partition_tier_review_locked(p, &op->wl);
+        return err_set(why, ERR_AGAIN, "the log must restart at the new end of its tier");
+    }
+    if (!may_cut_tier(p) && head->end > fork)
+        return err_set(why, ERR_STATE,
+                       "records from offset %lld on, which the source lacks, were uploaded; save them, and "
+                       "delete the topic here to copy it anew",
+                       (long long)fork);
+    int err = may_cut_tier(p) && head->objects > 0 ? plog_find_tail_start(p->log, fork, &begin, why) : 0;
+    if (err != 0 || head->end <= begin)
+        return err;
+    struct tier_cut *cut = &p->tier->cut;
+    time_ms asked = cut->epoch >= p->mirror->role.cut_epoch ? cut->asked : op->now;
+    *cut = (struct tier_cut){.epoch = op->epoch, .fork = fork, .begin = begin, .asked = asked};
+    return err_set(why, ERR_AGAIN,
+                   "the records beyond the fork must leave the tier first; if this lasts, see 'kraft-admin "
+                   "tier status'");
 }
 
 // Finds a compacted log whose emptying a crash has interrupted, by the cutoff files of its tail. Such a log
@@ -117,12 +186,9 @@ int partition_mirror__cut_locked(struct mirror_op *op, struct errmsg *why)
         return err == ERR_NOTFOUND ? 0 : err;
     const struct mirrored_partition role = p->mirror->role;
     log_offset old_end = partition_mirror__start_of_epoch(p, role.cut_epoch);
-    const struct remote_head *head = partition_head_locked(p);
-    if (head != NULL && head->end > role.cut_offset) // even without objects, it would raise the log start
-        return err_set(why, ERR_STATE,
-                       "records from offset %lld on, which the source lacks, were uploaded; save them, and "
-                       "delete the topic here to copy it anew",
-                       (long long)role.cut_offset);
+    err = await_tier_locked(op, why);
+    if (err != 0)
+        return err;
     bool whole = (p->rules->log->cleanup_compact && role.cut_kind != CUT_OF_DRILL) ||
                  role.cut_offset < p->state.log_start;
     err = whole ? 0 : await_repair_locked(op, &role, why);
@@ -156,6 +222,29 @@ static int read_last_locked(struct partition *p, struct mirror_position *at, tim
     mirror_position_set_last(at, last.len > 0 ? last.data : NULL, now);
     mem_free((void *)(uintptr_t)last.data);
     return err == 0 ? 0 : err_set(why, ERR_IO, "the last local batch cannot be read");
+}
+
+// Without it, the copy would go on behind records that the source has lost and written anew.
+int partition_mirror_read_remote_last(struct partition *p, struct mirror_position *at, time_ms now,
+                                      struct errmsg *why)
+{
+    mutex_lock(&p->lock);
+    const struct remote_head head = p->tier != NULL ? p->tier->head : (struct remote_head){0};
+    mutex_unlock(&p->lock);
+    if (head.objects == 0 || head.end != at->log_end)
+        return 0;
+    struct remote_manifest m;
+    struct slice last = SLICE_NULL;
+    int err = remote_manifest_load(p->env->store, &head, p->index, &m, NULL, why);
+    if (err == 0 && m.segments_count > 0)
+        err =
+            remote_segment_last_batch(p->env->store, &m.segments[m.segments_count - 1], p->index, &last, why);
+    mirror_position_set_last(at, last.len > 0 ? last.data : NULL, now);
+    mem_free((void *)(uintptr_t)last.data);
+    remote_manifest_fini(&m);
+    if (err != 0)
+        err_prefix(why, "the copy's last batch cannot be read from its tier");
+    return err;
 }
 
 int partition_mirror_open(struct partition *p, leader_epoch epoch, struct mirror_position *at, time_ms now,

@@ -6,6 +6,7 @@
 #include "core/server/partition/tier/partition_tier.h"
 
 #include "core/base/mem.h"
+#include "core/server/partition/mirror/partition_mirror.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_query.h"
@@ -60,7 +61,14 @@ log_offset partition_start_to_reclaim_locked(const struct partition *p)
         !(remote_head_is_off(head) || head_is_current(p)))
         return -1;
     log_offset needed = higher(p->state.log_start, head->end);
-    return needed < plog_start_offset(p->log) ? needed : -1;
+    return needed < plog_start_offset(p->log) && partition_fit_locked(p, head) != REMOTE_CUT_OFF ? needed
+                                                                                                 : -1;
+}
+
+static bool precedes_cut(const struct partition *p, const struct remote_head *head)
+{
+    return p->mirror != NULL && plog_is_loaded(p->log) && !remote_head_is_off(head) && head_is_current(p) &&
+           partition_mirror_precedes_cut_locked(p, head->end);
 }
 
 static struct local_log describe(const struct partition *p, const struct remote_head *head)
@@ -71,6 +79,7 @@ static struct local_log describe(const struct partition *p, const struct remote_
                               .log_end = p->state.log_end,
                               .epoch = has_epoch ? plog_epoch_of(p->log, head->end - 1) : -1,
                               .has_prefix = plog_has_prefix(p->log),
+                              .precedes_cut = precedes_cut(p, head),
                               .bytes = (int64_t)plog_size(p->log),
                               .segment_bytes = p->rules->log->segment_bytes};
 }
@@ -85,10 +94,14 @@ enum remote_fit partition_fit_locked(const struct partition *p, const struct rem
 enum remote_restart partition_restart_locked(const struct partition *p)
 {
     MUST_HOLD(&p->lock);
-    if (!has_objects(p))
+    const struct remote_head *head = partition_head_locked(p);
+    if (head == NULL)
         return REMOTE_RESTART_NO;
-    struct local_log log = describe(p, &p->tier->head);
-    return remote_restart_of(&log, &p->tier->head, partition_state_in_isr(&p->state, p->state.self));
+    struct local_log log = describe(p, head);
+    // A follower can hear of a failback's records before it hears that the tier was cut for them.
+    if (p->mirror != NULL && partition_mirror_is_cut_between_locked(p, head->last_epoch, log.epoch))
+        return REMOTE_RESTART_NO;
+    return remote_restart_of(&log, head, partition_state_in_isr(&p->state, p->state.self));
 }
 
 // Whether segments are missing that were never uploaded.
@@ -127,11 +140,14 @@ bool partition_sends_to_store_locked(struct partition *p, log_offset offset, lea
            !plog_end_of_epoch(p->log, last_epoch, &found, &end);
 }
 
-// Only records below the last stable offset are uploaded, so such a transaction has lost its marker.
+// Only records below the last stable offset are uploaded, so such a transaction has lost its marker. A
+// mirror's copy gets that from its source again; one of its own would take the offset of another batch.
 bool partition_has_lost_marker_locked(const struct partition *p, const struct producer_entry *e)
 {
     MUST_HOLD(&p->lock);
     log_offset end = p->tier->head.end;
+    if (p->mirror != NULL && partition_mirror_ends_in_copy_locked(p))
+        return false;
     return e->txn_first_offset >= 0 && e->txn_first_offset < end &&
            (e->batches_count == 0 || e->batches[e->batches_count - 1].last_offset < end);
 }

@@ -13,6 +13,14 @@
 #include "core/replica/tier/remote_fit.h"
 #include "core/server/partition/partition_priv.h"
 
+// What the cut of a failback asks of the tier's task (core/server/tier/tier_cut.c).
+struct tier_cut {
+    leader_epoch epoch; // in which this replica has asked as the leader; 0 never
+    log_offset fork;
+    log_offset begin; // of the tail as far as the local log tells; the tier must end at or below it
+    time_ms asked;    // first for this fork, so that another attempt finds the files of the last
+};
+
 // Exists once the topic is tiered on this broker, or the partition has a head.
 struct partition_tier {
     struct remote_head head; // as committed; zero without one
@@ -21,7 +29,8 @@ struct partition_tier {
     time_ms rests_until; // local retention takes nothing from the idle log before then
     bool sought_epochs;  // the tier's last footer was read for lost epochs, so it is no use to wait for them
     bool has_expired;    // local segments may go once the tier resyncer has found their objects
-    bool queued;         // the tier resyncer has a job for the partition
+    struct tier_cut cut;
+    bool queued; // the tier resyncer has a job for the partition
 };
 
 // NULL if the partition has none. Valid while the lock is held.

@@ -14,6 +14,7 @@
 
 #include "core/base/mem.h"
 #include "core/record/batch.h"
+#include "core/server/partition/mirror/partition_mirror.h"
 #include "core/server/partition/partition_cut.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
@@ -53,7 +54,7 @@ static int check_locked(const struct attempt *a)
         p->state.epoch != a->epoch)
         return err_set(a->why, ERR_AGAIN, "the replica is not ready");
     const struct remote_head *head = &p->tier->head;
-    if (head->branch != a->head.branch || head->start > a->head.end)
+    if (head->branch != a->head.branch || head->start > a->head.end || head->end < a->head.end)
         return err_set(a->why, ERR_AGAIN, "the remote tier has changed");
     return 0;
 }
@@ -203,6 +204,27 @@ static int recheck_restart(void *data, struct errmsg *why)
     return check_locked(a);
 }
 
+// What a failback has cut off is a tail, however the replica comes to lose it, and the rest is copied again.
+// Neither is a loss of committed records.
+static void describe_mirror_cut(struct attempt *a)
+{
+    struct partition *p = a->p;
+    struct plog_cutoff *cutoff = &a->cut.cutoff;
+    struct mirror_cut cut = partition_mirror_cut_locked(p);
+    if (partition_fit_locked(p, &a->head) == REMOTE_CUT_OFF) {
+        cutoff->reason = ASIDE_REPLACED;
+        cutoff->offset = a->head.end;
+    } else if (!cut.is_due || partition_mirror_head_precedes_cut_locked(p, &a->head)) {
+        return;
+    }
+    a->cut.saves_cutoff = partition_local_start_locked(p) < p->state.log_end;
+    if (!cut.is_due)
+        return;
+    partition_mirror_name_cutoff_locked(p, cutoff);
+    cutoff->offset = cutoff->offset < cut.offset ? cutoff->offset : cut.offset;
+    cutoff->needs_room = p->state.role == REPLICA_LEADER && !cut.ends_drill;
+}
+
 static int restart_locked(struct attempt *a)
 {
     MUST_HOLD(&a->p->lock);
@@ -221,6 +243,8 @@ static int restart_locked(struct attempt *a)
         .anchor = &a->anchor,
         .recheck = recheck_restart,
         .data = a};
+    if (p->mirror != NULL)
+        describe_mirror_cut(a);
     int err = partition_cut_locked(p, &a->cut, &a->wl, a->why);
     bool leads = p->state.role == REPLICA_LEADER;
     if (err == 0)

@@ -3,6 +3,7 @@
 //
 // A segment goes only if:
 //  - it ends at or below the committed remote end and the high watermark;
+//  - it does not hold the last batch of a mirror's copy;
 //  - the log fits the head, so that the store has the same records;
 //  - the producer snapshot at its end is on disk;
 //  - this broker has just found its objects in the store, and the manifest that lists them.
@@ -10,6 +11,7 @@
 // The last step waits for the store, so it runs on the tier resyncer's pool. Its result is never kept.
 #include "core/server/upkeep/tier/local_retention.h"
 
+#include "core/server/partition/mirror/partition_mirror.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/tier/partition_tier.h"
 #include "core/server/partition/tier/remote_objects.h"
@@ -41,6 +43,11 @@ static log_offset bound_of(const struct partition *p)
     if (p->rules->tier.delete_on_disable)
         return 0;
     log_offset uploaded = head->objects > 0 ? head->end : 0;
+    // A copy notices by its last batch that the source has lost records and given their offsets to others.
+    // It stays here, so that a new leader does not have to wait for the store.
+    if (uploaded > 0 && uploaded >= p->state.log_end && p->mirror != NULL && !plog_is_damaged(p->log) &&
+        partition_mirror_ends_in_copy_locked(p))
+        uploaded = p->state.log_end - 1;
     return uploaded < p->state.high_watermark ? uploaded : p->state.high_watermark;
 }
 

@@ -15,7 +15,7 @@ void tier_resyncer_destroy(struct tier_resyncer *r); // after scheduler_fini
 
 // With the partition's lock held; sets partition_tier.queued. Any thread.
 void tier_resyncer_add_locked(struct partition *p);
-// For the fetchers, which repeat a restart by themselves. Any thread.
+// For the fetchers and mirrors, which repeat their work by themselves. Any thread.
 struct node_pool *tier_resyncer_pool(struct tier_resyncer *r);
 
 // How many replicas keep failing, and the error of one of them. Any thread.
