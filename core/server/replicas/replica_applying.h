@@ -88,7 +88,8 @@ void replica_find_deletions(struct applying *a); // initializes a->deletions
 struct keeping replica_keeping_of(const struct applying *a, struct uuid topic, partition_id index);
 // For the deleted partitions that this process has never had. With the first image, their stored logs are
 // kept or deleted. Later ones came and went between two images, or were postponed. They are kept as they
-// began, since nothing can have been committed there while this broker was in sync.
+// began, since nothing can have been committed there while this broker was in sync. Call it after the
+// replicas of the image's deletions were dismissed.
 void replica_keep_unseen(struct applying *a);
 void replica_keep_postponed(struct applying *a, const struct delta_partition *d);
 // Whether an undo has created the partition before this broker could keep its log.

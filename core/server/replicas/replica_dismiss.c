@@ -110,8 +110,8 @@ static void abandon_failed(struct applying *a, const struct delta_partition *d)
 
 void replica_dismiss_all(struct applying *a)
 {
-    replica_keep_unseen(a);
     replica_apply_role(a, DELTA_ROLE_REMOVED, dismiss_removed);
+    replica_keep_unseen(a);
     replica_apply_role(a, DELTA_ROLE_FOLLOWER, abandon_failed);
     replica_retirements_start(a->m);
 }

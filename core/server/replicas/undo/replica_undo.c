@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // While an image is applied: keeps the logs of deleted topics, and gives kept logs to the topic of an undo.
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "core/base/mem.h"
 #include "core/controller/undo/kept_topic.h"
@@ -235,30 +236,52 @@ static void keep_uncreated(struct applying *a, const struct event *e, partition_
     }
 }
 
+// The first image does not tell which topics an earlier process has seen, so it describes no log as empty.
 static void keep_skipped(struct applying *a, const struct event *e)
 {
-    const struct image_topic *seen = image_topic(a->delta->from, e->topic_id);
+    const struct image_topic *seen = a->m->seen_image ? image_topic(a->delta->from, e->topic_id) : NULL;
+    struct event undone;
+    bool had_records = !seen && came_from_undo(a, e, &undone);
+    if (!a->m->seen_image && !had_records)
+        return;
     struct arena arena;
     int32_t count = 0;
     arena_init(&arena);
     (void)kept_partitions_read(a->image, e->id, &arena, &count);
     arena_fini(&arena);
-    struct event undone;
-    bool had_records = !seen && came_from_undo(a, e, &undone);
-    for (partition_id i = seen ? topic_partition_count(seen) : 0; i < count; i++)
-        keep_uncreated(a, e, i, had_records ? &undone : NULL);
+    char text[KEPT_TOPIC_BYTES];
+    struct kept_log_name name = replica_kept_name(e, seen ? topic_partition_count(seen) : 0, text);
+    for (; name.partition < count; name.partition++)
+        if (a->m->seen_image || !is_kept(a->m, &name))
+            keep_uncreated(a, e, name.partition, had_records ? &undone : NULL);
 }
 
+static int by_id(const void *a, const void *b)
+{
+    log_offset x = *(const log_offset *)a, y = *(const log_offset *)b;
+    return (x > y) - (x < y);
+}
+
+// One image can bring a topic's deletion, its undo, and the deletion of the topic that came back, any number
+// of times. A log that is passed on before it has been kept for the earlier deletion is not there yet, and
+// would stay behind. So the deletions go in their order, after those of the replicas that this broker had.
 void replica_keep_unseen(struct applying *a)
 {
-    if (!a->m->seen_image && hmap_count(&a->deletions) > 0)
+    if (a->abandoned || hmap_count(&a->deletions) == 0)
+        return;
+    if (!a->m->seen_image)
         keep_stored(a);
-    size_t at = 0;
-    for (const struct hmap_slot *slot; a->m->seen_image && (slot = hmap_next(&a->deletions, &at)) != NULL;) {
+    log_offset *ids = mem_calloc(hmap_count(&a->deletions), sizeof *ids);
+    size_t count = 0, at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&a->deletions, &at)) != NULL;)
+        ids[count++] = (log_offset)(uintptr_t)slot->value - 1;
+    qsort(ids, count, sizeof *ids, by_id);
+    for (size_t i = 0; i < count; i++) {
         struct event e;
-        if (event_find(a->image, (log_offset)(uintptr_t)slot->value - 1, &e))
+        if (event_find(a->image, ids[i], &e))
             keep_skipped(a, &e);
     }
+    mem_free(ids);
 }
 
 // A replica is also missing from the table when an image is applied again, after a directory has stalled.
