@@ -50,8 +50,8 @@ struct config_validator {
                  struct controller_config_info *out);
     // Judges all entries that a resource will have (after the change). 0, or ERR_INVALID with a sentence for
     // the user.
-    int (*validate)(void *data, int8_t type, struct slice name, const struct image_config_entry *entries,
-                    int32_t count, struct errmsg *msg);
+    int (*validate)(void *data, const struct image *img, int8_t type, struct slice name,
+                    const struct image_config_entry *entries, int32_t count, struct errmsg *msg);
     // Calls `each` for every key of the type that a CreateTopics answer lists.
     void (*each_key)(void *data, int8_t type, void (*each)(void *to, struct slice key), void *to);
 };

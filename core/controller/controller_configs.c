@@ -247,7 +247,7 @@ static struct refusal validate(struct controller *c, int8_t type, struct slice n
 {
     const struct config_validator *v = c->opts->configs;
     struct errmsg msg = {{0}};
-    if (!v || v->validate(v->data, type, name, entries, count, &msg) == 0)
+    if (!v || v->validate(v->data, c->image, type, name, entries, count, &msg) == 0)
         return NO_REFUSAL;
     return controller__refuse(c, type == CONFIG_RESOURCE_BROKER ? KE_INVALID_REQUEST : KE_INVALID_CONFIG,
                               "%s",

@@ -39,8 +39,8 @@ static void info(void *data, const struct image *img, int8_t type, struct slice 
     out->value = arena_dup_slice(arena, answer.value);
 }
 
-static int validate(void *data, int8_t type, struct slice name, const struct image_config_entry *entries,
-                    int32_t count, struct errmsg *msg)
+static int validate(void *data, const struct image *img, int8_t type, struct slice name,
+                    const struct image_config_entry *entries, int32_t count, struct errmsg *msg)
 {
     const struct server_config *config = data;
     if (!has_kind(type))
@@ -50,6 +50,8 @@ static int validate(void *data, int8_t type, struct slice name, const struct ima
     for (int32_t i = 0; i < count; i++)
         pairs[i] = (struct config_pair){entries[i].key, entries[i].value};
     struct config_chain chain = {.file = &config->values};
+    if (type == CONFIG_RESOURCE_TOPIC) // what it inherits is not in this controller's file
+        chain.stored = image_configs(img, &config->values, -1, type, SLICE_NULL).stored;
     bool cluster_default = type == CONFIG_RESOURCE_BROKER && name.len == 0;
     int err =
         config_check_resource((enum config_kind)type, cluster_default, pairs, (size_t)count, &chain, msg);

@@ -32,8 +32,8 @@ static void info(void *data, const struct image *img, int8_t type, struct slice 
     out->value = out->list ? SLICE_LIT("delete") : SLICE_NULL;
 }
 
-static int validate(void *data, int8_t type, struct slice name, const struct image_config_entry *entries,
-                    int32_t count, struct errmsg *msg)
+static int validate(void *data, const struct image *img, int8_t type, struct slice name,
+                    const struct image_config_entry *entries, int32_t count, struct errmsg *msg)
 {
     (void)data, (void)type, (void)name;
     for (int32_t i = 0; i < count; i++)

@@ -30,8 +30,8 @@ static void info(void *data, const struct image *img, int8_t type, struct slice 
     *out = (struct controller_config_info){.known = true};
 }
 
-static int validate(void *data, int8_t type, struct slice name, const struct image_config_entry *entries,
-                    int32_t count, struct errmsg *msg)
+static int validate(void *data, const struct image *img, int8_t type, struct slice name,
+                    const struct image_config_entry *entries, int32_t count, struct errmsg *msg)
 {
     struct config_pair pairs[PAIRS_MAX];
     for (int32_t i = 0; i < count; i++)

@@ -283,8 +283,8 @@ static void info(void *data, const struct image *img, int8_t type, struct slice 
     out->value = slice_equal_str(key, "retention.ms") ? SLICE_LIT("604800000") : SLICE_LIT("delete");
 }
 
-static int validate(void *data, int8_t type, struct slice name, const struct image_config_entry *entries,
-                    int32_t count, struct errmsg *msg)
+static int validate(void *data, const struct image *img, int8_t type, struct slice name,
+                    const struct image_config_entry *entries, int32_t count, struct errmsg *msg)
 {
     (void)data, (void)type, (void)name;
     for (int32_t i = 0; i < count; i++)
