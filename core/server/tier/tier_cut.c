@@ -168,6 +168,8 @@ static int save(struct cutting *c)
                      (unsigned long long)c->missing_bytes);
     p->env->aside_dropped += (int64_t)evicted;
     rc = rc ? rc : walk(step, c->end, save_cb, c);
+    if (rc == 0 && c->missing_bytes > 0)
+        tier__log(step, LOG_LEVEL_WARN, "kept the remote records that a failback removes in cutoff files");
     // The other replicas may have left to the store what this one has only in its page cache.
     struct wake_list wl = {.count = 0};
     if (rc == 0 && replica_flush_partition(p, &wl) != KE_NONE)
