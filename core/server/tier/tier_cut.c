@@ -55,14 +55,16 @@ static int find_segment(struct tier_step *step, log_offset offset, struct remote
     return rc == ERR_EXISTS ? 0 : rc;
 }
 
-// Where the transactions that are open at the fork can begin, if the local log does not have the fork. Each
-// has begun in the fork's segment, or was open at the end of the one before. 0: that is not known.
-static int bound_tail(struct tier_step *step, log_offset fork, log_offset *begin)
+// Lowers *from to where the transactions that are open at the fork can begin, for a local log that does not
+// have the fork. Each has begun in the fork's segment, or was open at the end of the one before. Without such
+// a segment, the files' names say that the beginning is not known.
+static int bound_tail(struct cutting *c, log_offset *from)
 {
+    struct tier_step *step = c->step;
     struct remote_entry own = {0}, before = {0};
     struct remote_footer footer = {0};
-    *begin = 0;
-    int rc = find_segment(step, fork, &own);
+    c->name.begin = 0;
+    int rc = find_segment(step, c->name.fork, &own);
     rc = rc ? rc : find_segment(step, own.base - 1, &before);
     if (rc || before.end > own.base)
         return rc;
@@ -72,7 +74,7 @@ static int bound_tail(struct tier_step *step, log_offset fork, log_offset *begin
         rc =
             producer_states_decode(producers, slice_of(footer.producers, footer.producers_bytes), &step->msg);
     log_offset open = producer_states_first_open(producers);
-    *begin = open >= 0 ? open : before.end;
+    *from = c->name.begin = open >= 0 ? open : before.end;
     producer_states_free(producers);
     remote_footer_fini(&footer);
     return rc;
@@ -81,16 +83,18 @@ static int bound_tail(struct tier_step *step, log_offset fork, log_offset *begin
 static int find_end(struct cutting *c)
 {
     const struct tier_view *v = &c->step->view;
-    struct remote_entry first = {0};
-    c->name = (struct cutoff_name){.time = v->cut.asked, .fork = v->cut.fork, .begin = v->cut.begin};
-    int rc = 0;
-    if (v->cut.fork < v->log_start)
+    log_offset from = v->cut.begin;
+    c->name =
+        (struct cutoff_name){.reason = ASIDE_TAIL, .time = v->cut.asked, .fork = v->cut.fork, .begin = from};
+    if (v->cut.fork < v->log_start) { // every segment goes
         c->name.begin = v->log_start;
-    else if (v->cut.fork < v->local_start)
-        rc = bound_tail(c->step, v->cut.fork, &c->name.begin);
-    c->name.reason = c->name.begin < v->local_start ? ASIDE_TAIL : ASIDE_REPLACED;
-    if (rc == 0 && v->cut.fork >= v->log_start)
-        rc = find_segment(c->step, c->name.begin, &first);
+        return 0;
+    }
+    if (from >= v->local_start) // the log has the whole tail
+        c->name.reason = ASIDE_REPLACED;
+    struct remote_entry first = {0};
+    int rc = v->cut.fork < v->local_start ? bound_tail(c, &from) : 0;
+    rc = rc ? rc : find_segment(c->step, from, &first);
     c->end = first.base;
     return rc;
 }
@@ -143,8 +147,8 @@ static int save_cb(void *data, const struct remote_entry *segment)
 
 static int check_locked(struct cutting *c)
 {
+    MUST_HOLD(&c->step->p->lock);
     struct partition *p = c->step->p;
-    MUST_HOLD(&p->lock);
     struct tier_view v = tier__view_locked(c->step->tier, p, c->step->task->head.end);
     bool is_same = v.leads && v.cuts && v.epoch == c->step->view.epoch &&
                    v.local_start == c->step->view.local_start &&
