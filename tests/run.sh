@@ -15,7 +15,7 @@
 #       planted     every planted bug
 #       optional    client matrices, Docker, Apache Kafka and object stores
 #   tests/run.sh --extended           the parts models, optional and planted, and the lints
-#   tests/run.sh --fresh MINUTES      only the simulator, with random seeds: its modes share the minutes (KRAFT_SEED sets the first seed)
+#   tests/run.sh --fresh MINUTES      only the simulator, with random seeds: half of the minutes combine its features, and its modes share the rest (KRAFT_SEED sets the first seed)
 #
 # Each stage prints its result and its seconds. The full output is in build/test-logs/STAGE.log.
 set -u
@@ -233,9 +233,10 @@ sim_fixed_seeds() { # sim_fixed_seeds ci|nightly
 
 sim_fresh_seeds() { # sim_fresh_seeds FIRST-SEED MINUTES
     local row words plans minutes
-    minutes=$(LC_ALL=C awk "BEGIN { print $2 / ${#sim_modes[@]} }")
     for row in "${sim_modes[@]}"; do
         read -ra words <<<"$row"
+        # The row without options combines the features, and gets half of the time.
+        minutes=$(LC_ALL=C awk "BEGIN { print $2 / 2 / (${#words[@]} == 3 ? 1 : ${#sim_modes[@]} - 1) }")
         plans=$logs/${words[0]}-plans
         mkdir -p "$plans"
         stage "${words[0]}" "build/$sim" --quiet "${words[@]:3}" --first "$1" --minutes "$minutes" --shrink=60 --out "$plans"

@@ -233,7 +233,7 @@ BUGS = [
     Bug('start-hides-a-loss', 'core/server/replicas/replica_start_loss.c', 'report_loss(m, p, found.loss);', '', BROKER_REPORTS),
     Bug('only-replica-hides-a-loss', 'core/server/replicas/replica_start_loss.c',
         'report_only_loss(m, p, log_loss_merge(found.loss, log_loss_shortened(found.cut_end)));', '',
-        'tests/sim/runner/sim_run --quiet --jobs 1 --break --faults-ms 10000 --fault damage,wipe --seeds 40'),
+        'tests/sim/runner/sim_run --quiet --jobs 1 --break --faults-ms 10000 --fault wipe --seeds 40'),
     Bug('log-of-an-older-topic-is-claimed', 'core/server/replicas/replica_stored.c', 'if (!unknown && plog_set_topic_id(s->log, topic, &why) == 0)',
         'if (!unknown && (plog_set_topic_id(s->log, topic, &why), true))', 'tests/unit/core/server/test_server broker_partitions'),
 
@@ -310,6 +310,20 @@ BUGS = [
     Bug('kept-segment-dropped', 'core/server/replicas/undo/replica_removed.c', 'if (copies[i].dir == NULL)', 'if (copies[i].dir == NULL || s->base % 2)',
         MISTAKES.replace('none', 'reset')),
     Bug('paused-cleanup-is-no-problem', 'core/health/report_problems.c', 'if (tier->cleanup_paused)', 'if (false)', MISTAKES),
+
+    # Features that meet
+    Bug('kept-log-passed-on-too-early', 'core/server/replicas/replica_dismiss.c',
+        'replica_apply_role(a, DELTA_ROLE_REMOVED, dismiss_removed); replica_keep_unseen(a);',
+        'replica_keep_unseen(a); replica_apply_role(a, DELTA_ROLE_REMOVED, dismiss_removed);',
+        'tests/sim/runner/sim_run --plan tests/sim/corpus/holder-hears-of-two-deletions-at-once.plan'),
+    Bug('kept-log-not-passed-on-at-a-start', 'core/server/replicas/undo/replica_undo.c', 'if (!a->m->seen_image && !had_records)', 'if (!a->m->seen_image)',
+        'tests/sim/runner/sim_run --plan tests/sim/corpus/holder-starts-after-two-deletions.plan'),
+    Bug('remote-tail-is-not-saved', 'core/server/tier/tier_cut.c', 'walk(step, c->end, save_cb, c)', 'walk(step, INT64_MAX, save_cb, c)',
+        'tests/sim/runner/sim_run --plan tests/sim/corpus/failback-saves-a-remote-tail.plan'),
+    Bug('remote-last-batch-is-not-compared', 'core/server/mirror/mirror_copy.c', '!at->empty && !at->has_last;', '!at->empty && false;',
+        'tests/sim/runner/sim_run --plan tests/sim/corpus/tiered-copy-has-no-local-batch.plan'),
+    Bug('configs-checked-against-a-file', 'core/server/api/config/config_view.c', 'if (type == CONFIG_RESOURCE_TOPIC) // what', 'if (false) // what',
+        'tests/sim/runner/sim_run --plan tests/sim/corpus/tiered-configs-under-stored-defaults.plan'),
 
     # Failover
     Bug('controller-without-metadata-looks-cut-off', 'core/server/active/controller_liveness_check.c',

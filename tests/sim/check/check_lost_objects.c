@@ -9,6 +9,7 @@
 #include "core/base/hash.h"
 #include "core/server/partition/tier/partition_tier.h"
 #include "tests/sim/check/checkers.h"
+#include "tests/sim/check/remote_log.h"
 #include "tests/sim/cluster/replica.h"
 #include "tests/sim/cluster/store.h"
 #include "tests/sim/disk/vfs_faulty.h"
@@ -45,7 +46,8 @@ static void check_dropped(struct sim *s, const struct sim_node *n, const struct 
 {
     for (const struct sim_lost_object *o = sim_store_lost(s->store); o && from < to; o = o->next)
         if (o->entry.ref.place.branch == p->tier->head.branch && o->entry.base < to && o->entry.end > from &&
-            !sim_store_has(s->store, o->key) && !has_set_aside(n, p))
+            !sim_store_has(s->store, o->key) && !has_set_aside(n, p) &&
+            (!s->mirror || remote_log_names(s, &o->entry, o->partition)))
             sim_fail(s, NAME, "broker %d gives up offsets %lld to %lld of %s-%d, but the store has lost %s",
                      n->id, (long long)from, (long long)to - 1, plog_topic(p->log), p->index, o->key);
 }

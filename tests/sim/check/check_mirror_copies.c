@@ -140,9 +140,10 @@ static void compare(const struct mirror_pair *p)
     open_log(&copy, p->sim, p->copy);
     open_log(&source, p->sim->peer, p->source);
     log_offset end = p->state.mode == MIRROR_MODE_COPY ? copy.replica->state.log_end : p->state.fork_offset;
-    bool may_keep_tail = copy.compacted && p->state.mode == MIRROR_MODE_PROMOTED && p->state.cut_epoch >= 0 &&
+    bool may_keep_tail = (copy.compacted || copy.remote.head.id.sequence > 0) &&
+                         p->state.mode == MIRROR_MODE_PROMOTED && p->state.cut_epoch >= 0 &&
                          !p->state.cut_done && p->state.cut_offset < end;
-    if (mirror_pair_is_uncut(p) || may_keep_tail)
+    if (may_keep_tail)
         end = p->state.cut_offset;
     bool may_differ = (!follows || copy.compacted) && mirror_pair_may_differ(p, end);
     compare_batches(p, &copy, &source, may_differ ? mirror_pair_lost_from(p) : end);
@@ -320,8 +321,6 @@ static bool stop_is_true(const struct mirror_pair *p)
         return true;
     if (says(p, "has deleted records")) // `count` is where readers of the copy have come to
         return p->sim->plan->keeps && p->source->trimmed > (log_offset)p->copy->count;
-    if (mirror_pair_is_uncut(p))
-        return p->sim->plan->tiered && p->origin.adopted > 0;
     return says(p, "purged") && sim_topic_is_compacted(p->sim, p->copy->topic);
 }
 

@@ -5,11 +5,13 @@
 // checkers when the sites may differ (struct mirror_split).
 #include <stdlib.h>
 #include "core/base/assert.h"
+#include "core/metadata/tier_heads.h"
 #include "core/record/builder.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/disk_log.h"
 #include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/check/records.h"
+#include "tests/sim/check/remote_log.h"
 #include "tests/sim/check/transactions.h"
 #include "tests/sim/cluster/format.h"
 
@@ -34,7 +36,7 @@ struct tail {
     bool of_drill;              // so it need not be kept
     uint32_t holders;           // the brokers that have had the partition since, as bits by id
     bool disk_lost;             // one of them has had its disk changed
-    bool uploaded;              // so the partition has stopped instead, and keeps it in its log
+    bool stays;                 // in the log and its tier, since a promotion has overtaken the tier's cut
     struct tail_batch *batches; // of transactions, that the search has found
     size_t batches_count;
 };
@@ -176,8 +178,9 @@ static void cut(struct failbacks *f, const struct mirror_pair *pair)
         next = *last;
         p->slots[--p->count] = (struct ledger_slot){0};
     }
-    // The log is copied anew, in later epochs, also if the cut runs into damage.
-    bool is_copied_anew = p->trimmed > from || plan_has_event(f->sim->plan, PLAN_DAMAGE);
+    // The log is copied anew, in later epochs, also if the cut runs into damage or into the tier.
+    bool is_copied_anew =
+        p->trimmed > from || plan_has_event(f->sim->plan, PLAN_DAMAGE) || f->sim->plan->tiered;
     for (size_t i = 0; is_copied_anew && i < p->count; i++)
         p->slots[i].epoch = -1;
     // These were deleted here, and a promotion by force gives their offsets to others if it comes first.
@@ -200,8 +203,16 @@ static void note_cut_made(const struct mirror_pair *p)
     for (struct mirror_split *split = p->sim->mirror->splits; split && p->state.cut_done; split = split->next)
         if (mirror_split_is_of(split, p->copy->topic, p->copy->partition) && split->cut &&
             split->cut_site == p->sim->site && split->cut->epoch == p->state.cut_epoch &&
-            split->cut_made_ms == 0 && !mirror_pair_is_uncut(p))
+            split->cut_made_ms == 0)
             split->cut_made_ms = world_now(p->sim->world) / 1000;
+}
+
+static bool has_overtaken_tier_cut(const struct mirror_pair *p)
+{
+    struct remote_head head;
+    return p->state.mode == MIRROR_MODE_PROMOTED && !p->state.cut_done &&
+           tier_head_of(sim_committed(p->sim), p->copy->topic_id, p->copy->partition, &head) == 0 &&
+           head.end > p->state.cut_offset && head.last_epoch < p->state.cut_epoch;
 }
 
 static void changed(void *state, struct sim_node *n, unsigned what)
@@ -217,8 +228,7 @@ static void changed(void *state, struct sim_node *n, unsigned what)
         note_cut_made(&p);
         const struct image_partition *ip = topic_partition(p.topic, p.copy->partition);
         for (struct tail *t = f->tails; t; t = t->next) {
-            t->uploaded |=
-                t->partition == p.copy && t->epoch == p.state.cut_epoch && mirror_pair_is_uncut(&p);
+            t->stays |= t->partition == p.copy && t->epoch == p.state.cut_epoch && has_overtaken_tier_cut(&p);
             for (int32_t i = 0; t->partition == p.copy && i < ip->replicas_count; i++)
                 t->holders |= 1U << partition_replicas(ip)[i];
         }
@@ -259,14 +269,10 @@ static void note_batch(struct tail *t, const uint8_t *batch)
                                                          .producer_id = batch_producer_id(batch)};
 }
 
-static void search_file(void *data, const char *name)
+static void search_batches(struct failbacks *f, struct slice batches)
 {
-    struct failbacks *f = data;
     struct tail *t = f->wanted;
-    char path[400];
-    (void)snprintf(path, sizeof path, "%s/%s", f->dir, name);
-    struct slice file = strstr(name, "-fork-") ? vfs_faulty_peek(f->disk, path, false) : SLICE_NULL;
-    for (struct batch_iter it = batch_iter_of(file); batch_iter_next(&it);) {
+    for (struct batch_iter it = batch_iter_of(batches); batch_iter_next(&it);) {
         if (batch_is_transactional(it.batch))
             note_batch(t, it.batch);
         if (sim_records_read(&f->records, slice_of(it.batch, it.size)) != 0)
@@ -277,6 +283,28 @@ static void search_file(void *data, const char *name)
                 t->slots[i].flags = 0;
         }
     }
+}
+
+static void search_file(void *data, const char *name)
+{
+    struct failbacks *f = data;
+    char path[400];
+    const char *suffix = strchr(name, '.');
+    (void)snprintf(path, sizeof path, "%s/%s", f->dir, name);
+    if (strstr(name, "-fork-") || (f->wanted->stays && suffix && strcmp(suffix, ".log") == 0))
+        search_batches(f, vfs_faulty_peek(f->disk, path, false));
+}
+
+static void search_tier(struct failbacks *f, const struct ledger_partition *p)
+{
+    struct remote_log log;
+    remote_log_open(&log, f->sim, p->topic_id, p->partition);
+    for (log_offset at = log.head.start; at < log.head.end;) {
+        struct slice batch = remote_log_find(&log, at);
+        search_batches(f, batch);
+        at = slice_is_null(batch) ? at + 1 : batch_next_offset(batch.data);
+    }
+    remote_log_close(&log);
 }
 
 // The partition's directory, or a stray that it has become.
@@ -303,13 +331,15 @@ static enum excuse excuse_of(const struct tail *t, log_offset offset)
 
 static bool is_kept(const struct failbacks *f, const struct tail *t)
 {
-    return !t->of_drill && !t->uploaded && image_topic(sim_committed(f->sim), t->partition->topic_id);
+    return !t->of_drill && image_topic(sim_committed(f->sim), t->partition->topic_id);
 }
 
 static void check_tail(struct failbacks *f, struct tail *t)
 {
     const struct ledger_partition *p = t->partition;
     f->wanted = t;
+    if (t->stays)
+        search_tier(f, p);
     for (unsigned i = 0; i < sim_cluster_count(f->sim->cluster); i++) {
         const struct sim_node *n = sim_cluster_node(f->sim->cluster, i);
         f->disk = world_host_disk(n->host);

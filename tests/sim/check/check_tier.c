@@ -11,6 +11,7 @@
 #include "storage/log/tier/log_prefix.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/ledger.h"
+#include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/check/records.h"
 #include "tests/sim/check/reference.h"
 #include "tests/sim/check/remote_log.h"
@@ -30,6 +31,14 @@ static const struct image *committed_image(struct sim *s)
 }
 
 // ---- local-data-goes-after-commit -----------------------------------------------------------------------
+// Whether the store had the records below `start` until a failback took them off the tier.
+static bool was_cut_off(struct sim *s, const struct partition *p, log_offset start)
+{
+    const struct ledger_partition *l = sim_ledger_find(sim_checks_ledger(s->checks), p->topic_id, p->index);
+    return l && start <= l->cut_remote_end &&
+           (!plog_is_loaded(p->log) || plog_epoch_of(p->log, start - 1) < l->tier_cut_epoch);
+}
+
 static void check_local_start(struct sim *s, const struct sim_node *n, const struct partition *p)
 {
     if (!p || !p->tier || !p->log || p->deleted || !plog_has_prefix(p->log))
@@ -40,7 +49,7 @@ static void check_local_start(struct sim *s, const struct sim_node *n, const str
         !image_topic(committed_image(s), p->topic_id))
         return;
     (void)tier_head_of(committed_image(s), p->topic_id, p->index, &head);
-    if (start > head.end)
+    if (start > head.end && !was_cut_off(s, p, start))
         sim_fail(s, AFTER_COMMIT,
                  "broker %d has left %s-%d to the store up to %lld, but its remote end is %lld", n->id,
                  plog_topic(p->log), p->index, (long long)start, (long long)head.end);
@@ -103,6 +112,19 @@ static log_offset remote_end_at(const struct skips *k, struct uuid topic, partit
     return 0;
 }
 
+// Only a failback may lower it. tail-is-kept looks for the records that this takes, and copies-are-equal for
+// those below the fork.
+static void note_fallen_end(struct sim *s, struct ledger_partition *p, log_offset from, log_offset to)
+{
+    struct mirror_pair pair;
+    if (!s->mirror || !mirror_pair_named(s, p->topic, p->partition, &pair) || pair.state.cut_epoch < 0 ||
+        pair.state.cut_kind != CUT_OF_TAIL || pair.state.cut_done || to > pair.state.cut_offset)
+        sim_fail(s, REMOTE_LOG_CHECKER, "the remote end of %s-%d fell from %lld to %lld", p->topic,
+                 p->partition, (long long)from, (long long)to);
+    p->cut_remote_end = from > p->cut_remote_end ? from : p->cut_remote_end;
+    p->tier_cut_epoch = pair.state.cut_epoch;
+}
+
 static void note_remote_ends(void *state, struct sim_node *n, unsigned what)
 {
     struct skips *k = state;
@@ -113,14 +135,13 @@ static void note_remote_ends(void *state, struct sim_node *n, unsigned what)
     struct sim_ledger *ledger = sim_checks_ledger(k->sim->checks);
     mono_us now = world_now(k->sim->world);
     for (size_t i = 0; i < sim_ledger_count(ledger); i++) {
-        const struct ledger_partition *p = sim_ledger_at(ledger, i);
+        struct ledger_partition *p = sim_ledger_at(ledger, i);
         struct remote_head head;
         if (tier_head_of(committed_image(k->sim), p->topic_id, p->partition, &head) != 0)
             continue;
         log_offset before = remote_end_at(k, p->topic_id, p->partition, now);
         if (head.end < before)
-            sim_fail(k->sim, REMOTE_LOG_CHECKER, "the remote end of %s-%d fell from %lld to %lld", p->topic,
-                     p->partition, (long long)before, (long long)head.end);
+            note_fallen_end(k->sim, p, before, head.end);
         if (head.end == before)
             continue;
         k->ends = realloc(k->ends, (k->count + 1) * sizeof *k->ends);
@@ -144,17 +165,25 @@ static void check_refusal(const struct skips *k, const struct sim_note *n)
                  n->partition, n->client, (long long)n->offset);
 }
 
+// Also those of the other site, whose log start a mirror follows.
+static void note_trims(void *state, const struct sim_note *n)
+{
+    struct skips *k = state;
+    if (n->kind != NOTE_LOG || !strstr(n->text, "audit: records deleted"))
+        return;
+    unsigned number = number_of(strstr(n->text, " topic=") + strlen(" topic="));
+    log_offset before = strtoll(strstr(n->text, " before=") + strlen(" before="), NULL, 10);
+    if (number < PLAN_TOPICS_MAX && before > k->trimmed[number])
+        k->trimmed[number] = before;
+}
+
 static void note_reads(void *state, const struct sim_note *n)
 {
     struct skips *k = state;
     if (!k->sim->store)
         return;
-    if (n->kind == NOTE_LOG && strstr(n->text, "audit: records deleted")) {
-        unsigned number = number_of(strstr(n->text, " topic=") + strlen(" topic="));
-        log_offset before = strtoll(strstr(n->text, " before=") + strlen(" before="), NULL, 10);
-        if (number < PLAN_TOPICS_MAX && before > k->trimmed[number])
-            k->trimmed[number] = before;
-    } else if (n->kind == NOTE_READ_ERROR && n->error == KE_OFFSET_OUT_OF_RANGE && n->asked_us > 0) {
+    note_trims(k, n);
+    if (n->kind == NOTE_READ_ERROR && n->error == KE_OFFSET_OUT_OF_RANGE && n->asked_us > 0) {
         check_refusal(k, n);
     } else if (n->kind == NOTE_READ && n->asked_us > 0 && n->offset > n->expected_offset) {
         sim_fail(k->sim, NO_SKIPS, "%s-%d: client %d got offset %lld in place of %lld", n->topic,
@@ -174,6 +203,7 @@ const struct sim_checker check_no_consumer_skips = {
     .what = "a consumer of a tiered topic gets no gap, and no OFFSET_OUT_OF_RANGE for a tiered record",
     .make = make_skips,
     .note = note_reads,
+    .peer_note = note_trims,
     .changed = note_remote_ends,
     .drop = drop_skips,
 };

@@ -136,11 +136,10 @@ const struct excuse_row excuse_table[EXCUSES] = {
     [EXCUSE_NOTHING_TO_KEEP] =
         {
             .name = "nothing-to-keep",
-            .cause = "each holder had not taken the log of an earlier undo, or went down with one that it "
-                     "never wrote",
+            .cause = "each holder went down with a log that it never wrote",
             .scope = "that partition of that deletion",
             .ends = "with that event",
-            .row = "A topic is deleted again",
+            .row = "The brokers of a partition that was never written",
         },
     [EXCUSE_ENTRY_ENDS_EARLY] =
         {

@@ -124,6 +124,8 @@ struct ledger_partition {
     leader_epoch fork_epoch;           // mirror plans: of the last promotion that was seen; 0: none
     leader_epoch compared_cut;         // mirror plans: the epoch of the last cut that cut-is-exact has seen
     uint64_t failed_back_ms;           // mirror plans: when a failback last cut it; 0: never
+    log_offset cut_remote_end;         // mirror plans: the highest remote end that a failback has lowered
+    leader_epoch tier_cut_epoch;       // and the epoch of the last such cut
     log_offset trimmed;                // mirror plans: the highest start that a leader has set on request
     log_offset promised;               // and the end of what a planned promotion must keep
     struct hmap sent;                  // number after the highest that a client sent, by client (boxed)

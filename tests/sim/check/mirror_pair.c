@@ -107,12 +107,6 @@ bool mirror_pair_may_be_writable_twice(const struct mirror_pair *p)
     return split && split->why != EXCUSE_DRILL && sim_excused(p->sim, split->why);
 }
 
-bool mirror_pair_is_uncut(const struct mirror_pair *p)
-{
-    return p->state.stop.len > 0 &&
-           memmem(p->state.stop.data, p->state.stop.len, "uploaded", strlen("uploaded"));
-}
-
 const struct partition *sim_leader_of(const struct sim *s, const struct ledger_partition *p)
 {
     const struct image_partition *ip = image_partition(sim_committed(s), p->topic_id, p->partition);

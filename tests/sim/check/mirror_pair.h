@@ -38,8 +38,6 @@ struct mirror_split *mirror_split_open(const struct sim *s, const char *topic, i
 bool mirror_pair_is_writable_twice(const struct mirror_pair *p);
 // Whether a promotion without a fence excuses that.
 bool mirror_pair_may_be_writable_twice(const struct mirror_pair *p);
-// Whether it has stopped because records beyond its cut were uploaded.
-bool mirror_pair_is_uncut(const struct mirror_pair *p);
 // The replica of the committed leader; NULL unless it runs and knows that it leads.
 const struct partition *sim_leader_of(const struct sim *s, const struct ledger_partition *p);
 

@@ -76,6 +76,17 @@ struct slice remote_log_find(const struct remote_log *log, log_offset offset)
 }
 
 // ---- lost objects ---------------------------------------------------------------------------------------
+bool remote_log_names(struct sim *s, const struct remote_entry *segment, partition_id partition)
+{
+    struct remote_log log;
+    bool is_named = false;
+    remote_log_open(&log, s, segment->ref.place.topic, partition);
+    for (uint32_t i = 0; i < log.manifest.segments_count; i++)
+        is_named |= remote_id_equal(log.manifest.segments[i].ref.id, segment->ref.id);
+    remote_log_close(&log);
+    return is_named;
+}
+
 void remote_log_lose(struct sim *s, uint32_t percent)
 {
     for (const struct image_topic *t = NULL; (t = image_topic_next(committed_image(s), t)) != NULL;) {
@@ -96,7 +107,8 @@ void remote_log_put_back(struct sim *s)
         struct remote_head head;
         (void)tier_head_of(committed_image(s), at->topic, o->partition, &head);
         if (!image_topic(committed_image(s), at->topic) || head.branch != at->branch ||
-            head.start >= o->entry.end || sim_store_has(s->store, o->key))
+            head.start >= o->entry.end || sim_store_has(s->store, o->key) ||
+            (s->mirror && !remote_log_names(s, &o->entry, o->partition)))
             continue;
         int err = store_put_bytes(sim_store_direct(s->store), o->key, slice_of(o->bytes, o->len), NULL, NULL);
         MUST(err == 0);

@@ -21,6 +21,9 @@ void remote_log_close(struct remote_log *log);
 // The batch that holds `offset`, with a good checksum; SLICE_NULL: there is none.
 struct slice remote_log_find(const struct remote_log *log, log_offset offset);
 
+// Whether the committed head still names this segment, which a failback may have taken off the tier.
+bool remote_log_names(struct sim *s, const struct remote_entry *segment, partition_id partition);
+
 // The fault store-loss: each committed segment vanishes with this chance.
 void remote_log_lose(struct sim *s, uint32_t percent);
 // Its end: the operator puts back the objects of live tiers that no replica has uploaded again.

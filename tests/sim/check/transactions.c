@@ -174,8 +174,7 @@ static enum excuse excuse_of_mirror(struct sim *s, const struct transaction *t, 
     struct mirror_pair p;
     if (!mirror_pair_named(s, PLAN_TXN_TOPIC_NAME, w->partition, &p) || !mirror_pair_has_stopped(&p))
         return EXCUSE_NONE;
-    log_offset end = mirror_pair_is_uncut(&p) ? p.state.cut_offset : p.copy->committed;
-    return t->ends[w->partition] > end ? EXCUSE_COPY_STOPPED : EXCUSE_NONE;
+    return t->ends[w->partition] > p.copy->committed ? EXCUSE_COPY_STOPPED : EXCUSE_NONE;
 }
 
 static bool is_lost(struct sim *reader, const struct transaction *t, const struct stored_batch *w)

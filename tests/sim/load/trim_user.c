@@ -23,6 +23,7 @@
 #include "core/record/builder.h"
 #include "core/server/replicas/undo/replica_removed.h"
 #include "tests/sim/check/check.h"
+#include "tests/sim/check/ledger.h"
 #include "tests/sim/check/reference.h"
 #include "tests/sim/cluster/replica.h"
 #include "tests/sim/load/load_priv.h"
@@ -405,6 +406,17 @@ static void produce(struct trim_user *u, unsigned leader)
     builder_fini(&b);
 }
 
+// Tells the other checkers that the records below `offset` may go. A request names the topic, not its id.
+static void allow_removal(struct trim_user *u, partition_id index, log_offset offset)
+{
+    struct sim_ledger *l = sim_checks_ledger(u->sim->checks);
+    for (size_t i = 0; i < sim_ledger_count(l); i++) {
+        struct ledger_partition *p = sim_ledger_at(l, i);
+        if (p->partition == index && strcmp(p->topic, PLAN_TRIM_TOPIC_NAME) == 0 && offset > p->deleted_to)
+            p->deleted_to = offset;
+    }
+}
+
 static void trim(struct trim_user *u, unsigned leader)
 {
     struct written_partition *p = &u->partitions[u->partition];
@@ -414,6 +426,7 @@ static void trim(struct trim_user *u, unsigned leader)
         .partition_index = u->partition, .offset = client_chance(u->client, 20) ? -1 : p->trimmed};
     struct kp_delete_records_request_delete_records_topic t = {
         .name = SLICE_LIT(PLAN_TRIM_TOPIC_NAME), .partitions = &part, .partitions_count = 1};
+    allow_removal(u, u->partition, part.offset < 0 ? LEDGER_OFFSETS_MAX : part.offset);
     ask(u, leader, KP_API_DELETE_RECORDS, 2,
         &(struct kp_delete_records_request){.topics = &t, .topics_count = 1, .timeout_ms = ANSWER_MS * 2 / 3},
         on_answer);
@@ -432,6 +445,8 @@ static void lower_retention(struct trim_user *u)
     struct sim_admin wish = {.kind = ADMIN_CONFIG, .topic = PLAN_TRIM_TOPIC_NAME, .value = "300"};
     (void)snprintf(wish.key, sizeof wish.key, "%s", retention_keys[client_between(u->client, 0, 1)]);
     note_wish(u, wish);
+    for (partition_id i = 0; i < PARTITIONS; i++)
+        allow_removal(u, i, LEDGER_OFFSETS_MAX);
     struct kp_incremental_alter_configs_request_alterable_config config = {.name = slice_str(wish.key),
                                                                            .value = slice_str(wish.value)};
     struct kp_incremental_alter_configs_request_alter_configs_resource topic = {

@@ -38,10 +38,8 @@ struct owed_partition {
     struct acked_batch batches[BATCHES_MAX];
     unsigned count, served;
     uint32_t holders;      // at the last deletion, as bits by broker id
-    uint32_t openers;      // brokers that are known to have opened their log of the present topic
-    uint32_t unopened;     // the others, at a deletion that came before the last undo had ended
     uint32_t first_isr;    // of the present topic
-    uint32_t provers;      // openers that were unharmed then
+    uint32_t provers;      // holders that were unharmed when they opened their log of it
     unsigned first_count;  // of its batches
     int64_t possible_loss; // the id of a loss that was listed although a holder must have those; 0 none
     bool is_lossy;         // a loss was listed
@@ -145,7 +143,6 @@ static void see_deletion(struct undo_user *u, struct recent_faults recent, const
         sim_fail(u->sim, CHECKER, "the deletion has no event");
     const struct kept_partition *kept = kept_partitions_read(image, u->event, arena, &count);
     for (int32_t i = 0; i < PARTITIONS; i++) {
-        u->owed[i].unopened = cut_an_undo ? ~u->owed[i].openers : 0;
         u->owed[i].holders = u->owed[i].provers = 0;
         for (int32_t k = 0; i < count && k < kept[i].holders.count; k++)
             u->owed[i].holders |= 1U << kept[i].holders.ids[k];
@@ -164,7 +161,7 @@ static void see_creation(struct undo_user *u, const struct image *image, struct 
     u->topic_id = id;
     for (int i = 0; i < PARTITIONS; i++) {
         const struct image_partition *p = image_partition(image, id, i);
-        u->owed[i].served = u->owed[i].openers = u->owed[i].first_isr = 0;
+        u->owed[i].served = u->owed[i].first_isr = 0;
         u->owed[i].first_count = u->owed[i].count;
         u->owed[i].possible_loss = 0;
         for (int32_t k = 0; p && k < p->isr_count; k++)
@@ -178,7 +175,6 @@ static void see_openers(struct undo_user *u)
         struct sim_node *n = sim_cluster_node(u->sim->cluster, i);
         for (partition_id index = 0; n->id < REPLICA_SET_IDS && index < PARTITIONS; index++) {
             const struct partition *p = sim_node_replica(n, u->topic_id, index);
-            u->owed[index].openers |= (uint32_t)(p != NULL) << n->id;
             u->owed[index].provers |=
                 ((uint32_t)(p != NULL) << n->id) & u->owed[index].holders & ~hit_brokers(u);
         }
@@ -191,7 +187,7 @@ static enum excuse excuse_of(const struct undo_user *u, partition_id index)
     uint32_t unharmed = p->holders & ~hit_brokers(u);
     if (unharmed == 0)
         return EXCUSE_KEPT_COPIES_LOST;
-    if ((unharmed & ~p->unopened & ~(p->count == 0 ? u->was_down : 0)) == 0)
+    if ((unharmed & ~(p->count == 0 ? u->was_down : 0)) == 0)
         return EXCUSE_NOTHING_TO_KEEP;
     return p->is_lossy ? EXCUSE_UNDO_MEETS_LOSS : EXCUSE_NONE;
 }

@@ -101,10 +101,10 @@ enum plan_mode {
     X(STORE_UNMOUNTED, "store-unmounted", "the node sees an empty store; b: all nodes")                      \
     X(STORE_LOSS, "store-loss", "a percent of the committed segments vanish until the faults end")           \
     X(STORE_LATE, "store-late", "a percent of puts and deletes time out and happen later; b: of all nodes")  \
-    /* the quorum; only when --fault names it */                                                             \
+    /* the quorum; a feature of its own */                                                                   \
     X(RECOVER, "recover",                                                                                    \
       "all controllers die, node founds a new quorum; a: its disk is lost, b: old voters return")            \
-    /* a restore; only when --fault names it */                                                              \
+    /* a restore; a feature of its own */                                                                    \
     X(COPY, "copy", "all replicas of a partition get other files; a: enum plan_copy, b: enum plan_copy_way") \
     /* only with --slow */                                                                                   \
     X(LINK_RATE, "link-rate", "node receives a and sends b bytes a second; 0: no limit")                     \
@@ -326,18 +326,35 @@ struct plan {
     size_t events_count;
 };
 
+enum plan_feature {
+    PLAN_TIERED,
+    PLAN_SHARE,     // a share group; implies replicated topics, as the next three do
+    PLAN_AUTOPILOT, // its times are short enough for it to act
+    PLAN_MIRRORED,  // two clusters and a mirror
+    PLAN_MISTAKES,  // see the plan
+    PLAN_SYNCED,    // the cluster syncs by default, and has power cuts of all nodes
+    PLAN_RECOVERS,  // the fault PLAN_RECOVER
+    PLAN_COPIES,    // the fault PLAN_COPY
+    PLAN_FEATURES_COUNT,
+};
+typedef unsigned plan_features; // a bit for each
+static inline plan_features plan_feature_bit(enum plan_feature feature)
+{
+    return 1U << feature;
+}
+static inline bool plan_features_have(plan_features set, enum plan_feature feature)
+{
+    return (set & plan_feature_bit(feature)) != 0;
+}
+
 // The faults that a run may have; the planner draws a subset for each seed ("swarm").
 struct plan_filter {
     bool only;                    // just `kinds`, all of them, instead of a drawn subset
     bool kinds[PLAN_KINDS_COUNT]; // which
     uint64_t faults_ms;           // length; 0: drawn
     bool replicated;              // every plan has replicated topics, instead of every other one
-    bool share;                   // every plan has a share group; implies `replicated`
-    bool tiered;                  // every plan is, instead of none
-    bool autopilot;               // its times are short enough for it to act; implies `replicated`
-    bool mirror;                  // two clusters and a mirror; implies `replicated`
-    bool mistakes;                // see the plan; implies `replicated`
-    bool synced;                  // every plan syncs by default, and has power cuts of all nodes
+    plan_features features;       // of every plan; none may exclude another
+    bool draws_features;          // each seed draws them instead (plan_features.h)
     bool pauses;                  // a scenario of plan_pauses.h; nothing else applies
     bool slow;                    // a scenario of plan_slow.c; only faults_ms applies
     bool break_limits;            // PLAN_BREAK

@@ -166,7 +166,7 @@ static void draw_numbers(struct plan_maker *m, struct plan_event *e)
     case PLAN_COPY:
         e->a = (int64_t)plan_between(r, PLAN_COPY_OLDER, PLAN_COPY_KAFKA);
         e->b = (int64_t)plan_between(r, 0, PLAN_COPY_AFTER_KILL | PLAN_COPY_INTO_NEW_TOPIC);
-        if (!m->kinds[PLAN_POWER] && !m->kinds[PLAN_CRASH_AT_CALL] && plan_chance(r, 70))
+        if (!m->kinds[PLAN_POWER] && !m->kinds[PLAN_CRASH_AT_CALL] && !p->syncs && plan_chance(r, 70))
             e->b |= PLAN_COPY_UNDECLARED;
         break;
     case PLAN_STORE_ERROR:
@@ -344,6 +344,21 @@ static bool makes_sense(const struct plan *p, enum plan_kind k)
     }
 }
 
+// plan_limits.c would remove the feature's events from a plan that has these faults too.
+static void add_faults_of_features(struct plan_maker *m, plan_features features)
+{
+    bool recovers = plan_features_have(features, PLAN_RECOVERS) && makes_sense(m->p, PLAN_RECOVER);
+    bool copies = plan_features_have(features, PLAN_COPIES) && makes_sense(m->p, PLAN_COPY);
+    if (recovers || copies)
+        m->kinds[PLAN_WIPE] = m->kinds[PLAN_RESTORE_OLD] = m->kinds[PLAN_READ_ROT] = false;
+    if (recovers)
+        m->kinds[PLAN_VOTER_DAMAGE] = false;
+    if (copies)
+        m->kinds[PLAN_DAMAGE] = false;
+    m->kinds[PLAN_RECOVER] |= recovers;
+    m->kinds[PLAN_COPY] |= copies;
+}
+
 static void draw_subset(struct plan_maker *m, const struct plan_filter *f)
 {
     static const uint8_t shares[] = {15, 30, 50, 75};
@@ -368,6 +383,7 @@ static void draw_subset(struct plan_maker *m, const struct plan_filter *f)
         bool named = f->only && (fault || operator_named);
         m->kinds[k] = (named ? f->kinds[k] : drawn) && makes_sense(m->p, (enum plan_kind)k);
     }
+    add_faults_of_features(m, f->features);
     // A power failure takes the notes that give a copy away, so it must be declared in such a plan.
     if (m->kinds[PLAN_COPY] && m->p->seed % 2 == 0)
         m->kinds[PLAN_POWER] = m->kinds[PLAN_CRASH_AT_CALL] = false;

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Makes the plan of a seed: a cluster, its settings, its clients; the events are plan_events.c's.
+#include "tests/sim/plan/plan_features.h"
 #include "tests/sim/plan/plan_pauses.h"
 #include "tests/sim/plan/plan_priv.h"
 
@@ -313,10 +314,13 @@ static void take_back_what_breaks_promises(struct plan *p)
         p->flushed_topics = p->topics;
 }
 
-void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
+static bool wants(const struct plan_filter *f, enum plan_feature feature)
 {
-    static const struct plan_filter everything;
-    f = f ? f : &everything;
+    return plan_features_have(f->features, feature);
+}
+
+static void make(struct plan *p, uint64_t seed, const struct plan_filter *f)
+{
     plan_init(p);
     p->seed = seed;
     if (f->slow) {
@@ -333,7 +337,8 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     r = plan_random_make(seed, "nodes");
     draw_nodes(p, &r);
     // All voters may lose their power or their disks, so they must have no partitions.
-    if (p->keeps_promises && p->combined && (f->break_limits || f->kinds[PLAN_RECOVER])) {
+    if (p->keeps_promises && p->combined &&
+        (f->break_limits || f->kinds[PLAN_RECOVER] || wants(f, PLAN_RECOVERS))) {
         p->combined = false;
         p->brokers++;
     }
@@ -349,13 +354,14 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     draw_clients(p, &r);
     r = plan_random_make(seed, "loops");
     p->data_loops = plan_chance(&r, 35) ? 1U << plan_between(&r, 1, 3) : 1;
-    if (f->mistakes && p->mode == PLAN_SURVIVE && !f->mirror) {
+    if (wants(f, PLAN_MISTAKES)) {
         p->mistakes = true;
         p->controllers = 3;
         p->observers = 0;
     }
     r = plan_random_make(seed, "replication");
-    if ((plan_chance(&r, 50) || f->replicated || f->autopilot || f->mirror || f->mistakes) &&
+    if ((plan_chance(&r, 50) || f->replicated || wants(f, PLAN_AUTOPILOT) || wants(f, PLAN_MIRRORED) ||
+         p->mistakes) &&
         p->mode == PLAN_SURVIVE)
         draw_replication(p, &r);
     r = plan_random_make(seed, "group");
@@ -365,16 +371,16 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     if (plan_is_replicated(p) && plan_chance(&r, 50))
         draw_transactions(p, &r);
     r = plan_random_make(seed, "tiering");
-    if (f->tiered && p->mode == PLAN_SURVIVE)
+    if (wants(f, PLAN_TIERED))
         draw_tiering(p, &r);
     r = plan_random_make(seed, "share group");
-    if (f->share && p->mode == PLAN_SURVIVE)
+    if (wants(f, PLAN_SHARE))
         draw_share_group(p, &r);
     r = plan_random_make(seed, "mirror");
-    if (f->mirror && p->mode == PLAN_SURVIVE)
+    if (wants(f, PLAN_MIRRORED))
         draw_mirror(p, &r);
     r = plan_random_make(seed, "syncing");
-    if (f->synced && p->mode == PLAN_SURVIVE && !p->mirror && !p->mistakes)
+    if (wants(f, PLAN_SYNCED))
         draw_syncing(p, &r);
     r = plan_random_make(seed, "epochs");
     draw_epochs(p, &r);
@@ -384,7 +390,7 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     if (!p->mirror) // its pattern selects the plain ones
         draw_names(p, &r);
     r = plan_random_make(seed, "autopilot");
-    if (f->autopilot && plan_is_replicated(p))
+    if (wants(f, PLAN_AUTOPILOT))
         draw_autopilot(p, &r);
     r = plan_random_make(seed, "brokers");
     p->uneven = plan_is_replicated(p) && plan_chance(&r, 50);
@@ -404,4 +410,12 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
         drain_one_broker(p);
     if (p->keeps_promises)
         take_back_what_breaks_promises(p);
+}
+
+void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
+{
+    struct plan_filter own = f ? *f : (struct plan_filter){0};
+    if (own.draws_features)
+        own.features = plan_draw_features(seed);
+    make(p, seed, &own);
 }

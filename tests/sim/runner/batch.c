@@ -4,19 +4,32 @@
 
 #include <inttypes.h>
 #include <sys/resource.h>
+#include "tests/sim/plan/plan_features.h"
 #include "tests/sim/runner/shrink.h"
-
-#define JOBS_MAX 16
 
 struct slot {
     struct child *child; // NULL: free
     char name[256];      // of its plan
 };
 
+// A recovery or a copy that did not fit has met nothing.
+static void count_features(struct batch *b, const struct child *c)
+{
+    plan_features set = plan_features_of(&c->plan);
+    if (c->report->result.counts[PLAN_RECOVER] == 0)
+        set &= ~plan_feature_bit(PLAN_RECOVERS);
+    if (c->report->result.counts[PLAN_COPY] == 0)
+        set &= ~plan_feature_bit(PLAN_COPIES);
+    for (enum plan_feature one = 0; one < PLAN_FEATURES_COUNT; one++)
+        for (enum plan_feature other = 0; other < PLAN_FEATURES_COUNT; other++)
+            b->met[one][other] += plan_features_have(set, one) && plan_features_have(set, other);
+}
+
 static void add_up(struct batch *b, const struct child *c)
 {
     const struct run_report *r = c->report;
     b->runs++;
+    count_features(b, c);
     b->steps += r->steps;
     sim_tally_add(&b->tally, &r->result.tally);
     b->runs_unexcused += r->done && !sim_tally_excuses_data(&r->result.tally);
@@ -156,12 +169,12 @@ static uint64_t processor_ms_of_children(void)
 
 void batch_run(struct batch *b)
 {
-    struct slot slots[JOBS_MAX] = {0};
-    unsigned jobs = b->jobs < JOBS_MAX ? b->jobs : JOBS_MAX, busy = 0;
+    struct slot slots[BATCH_JOBS_MAX] = {0};
+    unsigned jobs = b->jobs < BATCH_JOBS_MAX ? b->jobs : BATCH_JOBS_MAX, busy = 0;
     uint64_t began = child_clock_ms(), well = 0;
     bool more = true;
     while (more || busy > 0) {
-        struct child *running[JOBS_MAX] = {NULL};
+        struct child *running[BATCH_JOBS_MAX] = {NULL};
         for (unsigned i = 0; i < jobs; i++) {
             if (!slots[i].child && more) {
                 more = fill(b, &slots[i]);
@@ -191,6 +204,27 @@ void batch_run(struct batch *b)
     b->processor_ms = processor_ms_of_children();
 }
 
+static void print_pairs(const struct batch *b, FILE *to)
+{
+    uint64_t any = 0;
+    for (enum plan_feature one = 0; one < PLAN_FEATURES_COUNT; one++)
+        any += b->met[one][one];
+    if (any == 0)
+        return;
+    fprintf(to, "runs in which two features met (-: they exclude each other):\n  %-9s", "");
+    for (enum plan_feature other = 0; other < PLAN_FEATURES_COUNT; other++)
+        fprintf(to, " %9s", plan_feature_word(other));
+    for (enum plan_feature one = 0; one < PLAN_FEATURES_COUNT; one++) {
+        fprintf(to, "\n  %-9s", plan_feature_word(one));
+        for (enum plan_feature other = 0; other <= one; other++)
+            if (b->met[one][other] == 0 && plan_features_exclude(one, other))
+                fprintf(to, " %9s", "-");
+            else
+                fprintf(to, " %9" PRIu64, b->met[one][other]);
+    }
+    fputc('\n', to);
+}
+
 void batch_print(const struct batch *b, FILE *to)
 {
     uint64_t ms = b->took_ms ? b->took_ms : 1;
@@ -203,6 +237,7 @@ void batch_print(const struct batch *b, FILE *to)
         if (b->counts[k] || b->skipped[k])
             fprintf(to, "  %-16s %8" PRIu64 "  (%" PRIu64 " did not fit)\n",
                     plan_kind_word((enum plan_kind)k), b->counts[k], b->skipped[k]);
+    print_pairs(b, to);
     sim_tally_print(&b->tally, to);
     fprintf(to, "%" PRIu64 " of %" PRIu64 " runs passed with no record, transaction or commit excused\n",
             b->runs_unexcused, b->runs);

@@ -5,6 +5,8 @@
 
 #include "tests/sim/runner/child.h"
 
+#define BATCH_JOBS_MAX 16
+
 struct batch {
     unsigned jobs;          // children at a time
     struct child_opts opts; // of each
@@ -22,6 +24,7 @@ struct batch {
     uint64_t runs, failures, virtual_ms, took_ms, events, steps;  // sums
     uint64_t processor_ms;                                        // used by all children
     uint64_t counts[PLAN_KINDS_COUNT], skipped[PLAN_KINDS_COUNT]; // of events, by kind
+    uint64_t met[PLAN_FEATURES_COUNT][PLAN_FEATURES_COUNT];       // runs that had both features
     struct sim_tally tally;                                       // of the runs that passed
     uint64_t runs_unexcused; // of those, the ones that excused no record, transaction or commit
     char first_checker[64];  // of the first failure

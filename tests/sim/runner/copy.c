@@ -388,6 +388,11 @@ void run_copies_check_replicas(struct run *r)
     }
 }
 
+bool run_copies_have_replaced(const struct run *r, const struct ledger_partition *p)
+{
+    return r->copies && r->copies->book.restored > 0 && uuid_equal(r->copies->book.topic_id, p->topic_id);
+}
+
 void run_copies_free(struct run *r)
 {
     if (!r->copies)

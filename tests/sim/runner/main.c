@@ -5,12 +5,14 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include "tests/sim/plan/plan_features.h"
 #include "tests/sim/runner/batch.h"
 
 static const char usage[] =
     "usage: tests/sim/run [option]...\n"
     "\n"
     "Runs whole clusters in a simulated world under faults that a seed decides. Without options: seed 1.\n"
+    "Without --fault or a mode, --plain to --slow, each seed draws which features it combines.\n"
     "\n"
     "  --seed S          run this seed\n"
     "  --seeds N         run N seeds, from --first on\n"
@@ -19,19 +21,20 @@ static const char usage[] =
     "  --jobs J          runs at a time (2)\n"
     "  --fault LIST      only these kinds of faults, all of them in every run: words with commas between\n"
     "                    them, `all`, `none`; where an operation is named, only these operations, too\n"
+    "  --plain           none of the features below\n"
+    "  --replicated      replicated topics in every run, instead of every other one\n"
+    "  --share           a share group with workers and dead letters in every run\n"
+    "  --tiered          tiered topics in every run, and faults of the store\n"
+    "  --autopilot       replicated topics, and times so short that the autopilot acts\n"
+    "  --mirror          two clusters, a mirror, promotions and failbacks (not with --share)\n"
+    "  --mistakes        an operator who errs and follows only health (not with --mirror)\n"
+    "  --synced          syncs by default, and power cuts of all nodes (not with the last two)\n"
     "  --break           faults beyond what a cluster must survive: loss must be reported, never silent\n"
-    "  --replicated      replicated topics in every run, instead of every other one (not with --break)\n"
-    "  --share           a share group with workers and dead letters in every run (not with --break)\n"
-    "  --tiered          tiered topics in every run, and faults of the store (not with --break)\n"
-    "  --autopilot       replicated topics, and times so short that the autopilot acts (not with --break)\n"
-    "  --mirror          two clusters, a mirror, promotions and failbacks (not with --break or --share)\n"
-    "  --mistakes        an operator who errs and follows only health (not with --break or --mirror)\n"
-    "  --synced          a cluster that syncs by default, and power cuts of all nodes (not with the last "
-    "two)\n"
-    "  --pauses          the pauses that docs/prepare/failover.md promises, a scenario for each seed (with "
-    "no other "
-    "mode)\n"
-    "  --slow            a node stays slow or faulty, and writes must stay quick (with no other mode)\n"
+    "                    (with no other mode)\n"
+    "  --pauses          the pauses that docs/prepare/failover.md promises, a scenario for each seed\n"
+    "                    (with no other mode, --fault or --faults-ms)\n"
+    "  --slow            a node stays slow or faulty, and writes must stay quick (with no other mode or\n"
+    "                    --fault)\n"
     "  --faults-ms N     length of the part with faults\n"
     "  --trace           one line for each event on stdout\n"
     "  --plan FILE       run this plan\n"
@@ -51,13 +54,14 @@ static const char usage[] =
     "Exit status: 0 all is well, 1 a run failed, 2 usage.\n";
 
 struct options {
-    struct batch batch;        // what is run
-    struct plan_filter filter; // of seeds
-    uint64_t first, count;     // seeds; count 0: no end
-    const char *plan, *corpus; // files instead of seeds
-    const char *json;          // file of the summary
-    bool write_plan;           // only that
-    DIR *dir;                  // of the corpus, open
+    struct batch batch;           // what is run
+    struct plan_filter filter;    // of seeds
+    bool named[PLAN_KINDS_COUNT]; // by --fault, one by one
+    uint64_t first, count;        // seeds; count 0: no end
+    const char *plan, *corpus;    // files instead of seeds
+    const char *json;             // file of the summary
+    bool write_plan;              // only that
+    DIR *dir;                     // of the corpus, open
 };
 
 __attribute__((noreturn, format(printf, 1, 2))) static void refuse(const char *fmt, ...)
@@ -95,12 +99,13 @@ static void read_faults(struct options *o, const char *list)
 {
     struct plan_filter *f = &o->filter;
     f->only = true;
+    f->draws_features = false;
     while (list && *list) {
         size_t len = strcspn(list, ",");
         struct slice word = slice_of(list, len);
         int kind = plan_kind_of(word);
         if (kind >= 0)
-            f->kinds[kind] = true;
+            f->kinds[kind] = o->named[kind] = true;
         else if (slice_equal_str(word, "all"))
             for (int k = 0; k < PLAN_KINDS_COUNT; k++)
                 f->kinds[k] = true;
@@ -121,6 +126,29 @@ static void print_kinds(void)
 {
     for (int k = 0; k < PLAN_KINDS_COUNT; k++)
         printf("%-16s %s\n", plan_kind_word((enum plan_kind)k), plan_kind_what((enum plan_kind)k));
+}
+
+static bool read_mode(struct options *o, const char *name)
+{
+    struct plan_filter *f = &o->filter;
+    enum plan_feature feature = 0;
+    while (feature < PLAN_RECOVERS &&
+           (strncmp(name, "--", 2) != 0 || strcmp(name + 2, plan_feature_word(feature)) != 0))
+        feature++;
+    if (feature < PLAN_RECOVERS)
+        f->features |= plan_feature_bit(feature);
+    else if (strcmp(name, "--break") == 0)
+        f->break_limits = true;
+    else if (strcmp(name, "--slow") == 0)
+        f->slow = true;
+    else if (strcmp(name, "--pauses") == 0)
+        f->pauses = true;
+    else if (strcmp(name, "--replicated") == 0)
+        f->replicated = true;
+    else if (strcmp(name, "--plain") != 0)
+        return false;
+    f->draws_features = false;
+    return true;
 }
 
 // Options without a value. false: it is none of them.
@@ -155,37 +183,9 @@ static bool read_flag(struct options *o, const char *name)
         b->shrink_ms = 120000;
     else if (strncmp(name, "--shrink=", 9) == 0)
         b->shrink_ms = 1000 * number("--shrink", name + 9);
-    else if (strcmp(name, "--break") == 0) {
-        o->filter.break_limits = true;
+    else if (read_mode(o, name))
         add_how(o, name, NULL);
-    } else if (strcmp(name, "--share") == 0) {
-        o->filter.share = true;
-        add_how(o, name, NULL);
-    } else if (strcmp(name, "--tiered") == 0) {
-        o->filter.tiered = true;
-        add_how(o, name, NULL);
-    } else if (strcmp(name, "--autopilot") == 0) {
-        o->filter.autopilot = true;
-        add_how(o, name, NULL);
-    } else if (strcmp(name, "--mirror") == 0) {
-        o->filter.mirror = true;
-        add_how(o, name, NULL);
-    } else if (strcmp(name, "--mistakes") == 0) {
-        o->filter.mistakes = true;
-        add_how(o, name, NULL);
-    } else if (strcmp(name, "--synced") == 0) {
-        o->filter.synced = true;
-        add_how(o, name, NULL);
-    } else if (strcmp(name, "--slow") == 0) {
-        o->filter.slow = true;
-        add_how(o, name, NULL);
-    } else if (strcmp(name, "--pauses") == 0) {
-        o->filter.pauses = true;
-        add_how(o, name, NULL);
-    } else if (strcmp(name, "--replicated") == 0) {
-        o->filter.replicated = true;
-        add_how(o, name, NULL);
-    } else
+    else
         return false;
     return true;
 }
@@ -227,6 +227,53 @@ static void read_option(struct options *o, const char *name, const char *value)
         refuse("unknown option '%s'", name);
 }
 
+// ---- options that would be dropped
+#define FEATURES "--share --tiered --autopilot --mirror --mistakes --synced "
+#define MODES FEATURES "--plain --replicated --break --pauses --slow "
+#define SEEDS "--seed --seeds --first --minutes "
+
+static const struct {
+    const char *option;
+    const char *others; // that cannot go with it, each followed by a space
+} conflicts[] = {
+    {"--plain", FEATURES},
+    {"--break", MODES},
+    {"--slow", MODES "--fault "},
+    {"--pauses", MODES "--fault --faults-ms "},
+    {"--plan", MODES SEEDS "--fault --faults-ms --corpus "},
+    {"--corpus", MODES SEEDS "--fault --faults-ms "},
+    {"--seed", SEEDS},
+    {"--minutes", "--seeds "},
+    {"--write-plan", "--seeds --minutes --corpus --trace --json "},
+};
+
+static void refuse_conflict(const char *option, const char *other)
+{
+    char word[32];
+    (void)snprintf(word, sizeof word, "%s ", other);
+    for (size_t i = 0; i < sizeof conflicts / sizeof *conflicts; i++)
+        if (strcmp(option, conflicts[i].option) == 0 && strcmp(option, other) != 0 &&
+            strncmp(other, "--", 2) == 0 && strstr(conflicts[i].others, word))
+            refuse("%s cannot go with %s", option, other);
+}
+
+static void refuse_dropped(const struct options *o, int argc, char **argv)
+{
+    for (int i = 1; i < argc; i++)
+        for (int k = 1; k < argc; k++)
+            refuse_conflict(argv[i], argv[k]);
+    struct plan_filter f = o->filter;
+    for (enum plan_feature one = 0; one < PLAN_FEATURES_COUNT; one++)
+        for (enum plan_feature other = one; other < PLAN_FEATURES_COUNT; other++)
+            if (plan_features_have(f.features, one) && plan_features_have(f.features, other) &&
+                plan_features_exclude(one, other))
+                refuse("--%s cannot go with --%s", plan_feature_word(one), plan_feature_word(other));
+    memcpy(f.kinds, o->named, sizeof f.kinds);
+    int kind = plan_filter_dropped_kind(&f);
+    if (kind >= 0)
+        refuse("no plan with these options has the fault '%s'", plan_kind_word((enum plan_kind)kind));
+}
+
 static void read_options(struct options *o, int argc, char **argv)
 {
     for (int i = 1; i < argc; i++) {
@@ -238,8 +285,9 @@ static void read_options(struct options *o, int argc, char **argv)
         read_option(o, argv[i], value);
         i++;
     }
-    if (o->batch.jobs == 0)
-        refuse("--jobs wants a number from 1 on");
+    if (o->batch.jobs == 0 || o->batch.jobs > BATCH_JOBS_MAX)
+        refuse("--jobs wants a number from 1 to %d", BATCH_JOBS_MAX);
+    refuse_dropped(o, argc, argv);
 }
 
 // ---- plans ----------------------------------------------------------------------------------------------
@@ -317,7 +365,10 @@ static void choose_source(struct options *o)
 
 int main(int argc, char **argv)
 {
-    static struct options o = {.first = 1, .count = 1, .batch = {.jobs = 2, .out = ".", .repeat_every = 50}};
+    static struct options o = {.first = 1,
+                               .count = 1,
+                               .filter.draws_features = true,
+                               .batch = {.jobs = 2, .out = ".", .repeat_every = 50}};
     read_options(&o, argc, argv);
     if (o.write_plan)
         return write_plan(&o);

@@ -280,7 +280,8 @@ void run_damage_voter(struct run *r, const struct plan_event *e, struct sim_node
 // copy.c: backups of one partition, which are put back.
 void run_copies_begin(struct run *r); // before the clients are made
 void run_copy(struct run *r, const struct plan_event *e);
-void run_copies_check_replicas(struct run *r); // after the last read
+void run_copies_check_replicas(struct run *r);                                        // after the last read
+bool run_copies_have_replaced(const struct run *r, const struct ledger_partition *p); // its files, ever
 void run_copies_free(struct run *r);
 // clone.c: second machines under a node's id.
 const char *run_clone(struct run *r, const struct plan_event *e,

@@ -306,8 +306,8 @@ static bool has_recovery_file(const struct sim_node *n, const struct ledger_part
     return found;
 }
 
-// Only damage to a log, or a wrong read, explains why it ends in front of its entries in the journal. The
-// replay has just put those into a cutoff file.
+// Only damage to a log, a wrong read or older files in its place explain why it ends in front of its entries
+// in the journal. The replay has just put those into a cutoff file.
 static bool explains_incomplete_replay(struct run *r, const struct sim_node *n)
 {
     struct sim_ledger *l = sim_checks_ledger(r->sim.checks);
@@ -315,7 +315,7 @@ static bool explains_incomplete_replay(struct run *r, const struct sim_node *n)
         const struct ledger_partition *p = sim_ledger_at(l, i);
         if (!has_recovery_file(n, p))
             continue;
-        if (run_damage_has_hit_batches(r, n, p) ||
+        if (run_damage_has_hit_batches(r, n, p) || run_copies_have_replaced(r, p) ||
             (ledger_has_rotted(p) && sim_excused(&r->sim, EXCUSE_ONLY_DISK_ROTS)))
             return true;
     }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <cmocka.h>
 
+#include "tests/sim/plan/plan_features.h"
 #include "tests/sim/plan/plan_pauses.h"
 #include "tests/unit/test_group.h"
 
@@ -299,7 +300,7 @@ static void a_source_loses_power_or_its_newest_disks_at_a_forced_promotion(void 
     unsigned power_cuts = 0, restores = 0;
     for (uint64_t seed = 1; seed <= 1000; seed++) {
         struct plan p;
-        plan_make(&p, seed, &(struct plan_filter){.mirror = true});
+        plan_make(&p, seed, &(struct plan_filter){.features = plan_feature_bit(PLAN_MIRRORED)});
         for (const struct plan_event *e = p.events; e < p.events + p.events_count; e++) {
             if (e->kind != PLAN_MIRROR || e->a != PLAN_MIRROR_FORCE)
                 continue;
@@ -310,6 +311,34 @@ static void a_source_loses_power_or_its_newest_disks_at_a_forced_promotion(void 
     }
     assert_true(power_cuts > 0);
     assert_true(restores > 0);
+}
+
+static void seeds_combine_every_pair_of_features_that_can_meet(void **state)
+{
+    unsigned met[PLAN_FEATURES_COUNT][PLAN_FEATURES_COUNT] = {0};
+    for (uint64_t seed = 1; seed <= 500; seed++) {
+        struct plan p;
+        plan_make(&p, seed, &(struct plan_filter){.draws_features = true});
+        assert_null(plan_limits_broken(&p, NULL));
+        plan_features set = plan_features_of(&p);
+        for (enum plan_feature a = 0; a < PLAN_FEATURES_COUNT; a++)
+            for (enum plan_feature b = 0; b < PLAN_FEATURES_COUNT; b++)
+                met[a][b] += plan_features_have(set, a) && plan_features_have(set, b);
+        plan_free(&p);
+    }
+    for (enum plan_feature a = 0; a < PLAN_FEATURES_COUNT; a++)
+        for (enum plan_feature b = 0; b < PLAN_FEATURES_COUNT; b++)
+            assert_true(plan_features_exclude(a, b) ? met[a][b] == 0 : met[a][b] >= 10);
+}
+
+static void a_named_fault_that_no_plan_would_have_is_found(void **state)
+{
+    struct plan_filter f = {.only = true, .kinds = {[PLAN_CRASH] = true, [PLAN_STORE_ERROR] = true}};
+    assert_int_equal(plan_filter_dropped_kind(&f), PLAN_STORE_ERROR);
+    f.features = plan_feature_bit(PLAN_TIERED);
+    assert_int_equal(plan_filter_dropped_kind(&f), -1);
+    f.kinds[PLAN_COPY] = true;
+    assert_int_equal(plan_filter_dropped_kind(&f), PLAN_COPY);
 }
 
 TEST_GROUP("plan")
@@ -327,6 +356,8 @@ TEST_GROUP("plan")
         cmocka_unit_test(the_pauses_of_the_manual_and_the_promises_are_the_same),
         cmocka_unit_test(consecutive_seeds_test_every_promise_with_plans_that_read_back),
         cmocka_unit_test(a_source_loses_power_or_its_newest_disks_at_a_forced_promotion),
+        cmocka_unit_test(seeds_combine_every_pair_of_features_that_can_meet),
+        cmocka_unit_test(a_named_fault_that_no_plan_would_have_is_found),
         cmocka_unit_test(comments_and_order_do_not_matter),
     };
     return cmocka_run_group_tests_name("plan", tests, NULL, NULL);
