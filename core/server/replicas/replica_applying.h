@@ -92,6 +92,8 @@ struct keeping replica_keeping_of(const struct applying *a, struct uuid topic, p
 // replicas of the image's deletions were dismissed.
 void replica_keep_unseen(struct applying *a);
 void replica_keep_postponed(struct applying *a, const struct delta_partition *d);
+// For a deleted replica without a log, which may have failed to take the kept log of an undo.
+void replica_keep_untaken(struct applying *a, const struct delta_partition *d);
 // Whether an undo has created the partition before this broker could keep its log.
 bool replica_awaits_kept_log(const struct applying *a, const struct delta_partition *d);
 // Whether an undo has created the partition, and relies on this broker's kept log.

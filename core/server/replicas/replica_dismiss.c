@@ -76,6 +76,8 @@ void replica_dismiss(struct applying *a, const struct delta_partition *d, const 
     if (step_end(a)) {
         if (has_disk)
             replica_retire_later(m, dir, &r);
+        else
+            replica_keep_untaken(a, d);
         remove_from_table(m, p);
         replica_notify_role(m, p, d, REPLICA_NONE);
     }

@@ -300,6 +300,13 @@ void replica_keep_postponed(struct applying *a, const struct delta_partition *d)
     }
 }
 
+void replica_keep_untaken(struct applying *a, const struct delta_partition *d)
+{
+    struct event e, undone;
+    if (find_deletion(a, topic_id(d->topic), &e) && came_from_undo(a, &e, &undone))
+        keep_uncreated(a, &e, d->index, &undone);
+}
+
 // ---- taking -----------------------------------------------------------------------------------------------
 static bool find_undo(const struct applying *a, const struct delta_partition *d, struct event *out)
 {
