@@ -247,7 +247,8 @@ struct tier_view tier__view_locked(const struct tier *t, struct partition *p, lo
     time_ms now = node_wall(t->broker->node);
     struct plog_copy_lag lag = {v.config.copy_lag_ms, v.config.copy_lag_bytes};
     v.backlog = plog_backlog_of(p->log, v.upload_from, lag, now);
-    bool awaits_epochs = partition_lacks_epochs_locked(p) && !p->tier->sought_epochs; // a footer needs them
+    bool awaits_epochs =
+        p->tier && partition_lacks_epochs_locked(p) && !p->tier->sought_epochs; // a footer needs them
     v.uploadable = v.backlog.due_since != PLOG_NOT_DUE && !awaits_epochs &&
                    v.backlog.first_end <= plog_last_stable(p->log, p->state.high_watermark);
     int64_t age = now - v.backlog.active_since;
