@@ -534,6 +534,15 @@ bool run_damage_has_hit_batches(const struct run *r, const struct sim_node *n,
     return false;
 }
 
+// The batches cannot give back an epoch that compaction has removed whole.
+bool run_damage_has_taken_epochs(struct run *r, const struct sim_node *n, const struct ledger_partition *p)
+{
+    for (const struct run_damage *d = r->damages; d; d = d->next)
+        if (d->node == n && d->partition == p && strstr(d->path, "/leader-epoch-checkpoint"))
+            return sim_topic_is_compacted(&r->sim, p->topic);
+    return false;
+}
+
 // Compacted replicas lack offsets anyway; for them it must be enough that no damage is known.
 const char *run_damage_open(struct run *r)
 {

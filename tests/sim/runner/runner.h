@@ -270,6 +270,7 @@ const char *run_damage_open(struct run *r);                          // what is 
 void run_damage_tick(struct run *r);                                 // now and then
 // Whether the line names a log of its node that still has a damaged batch.
 bool run_damage_explains_possible_loss(struct run *r, const struct sim_note *line);
+bool run_damage_has_taken_epochs(struct run *r, const struct sim_node *n, const struct ledger_partition *p);
 // Healed ones count too.
 bool run_damage_has_hit_batches(const struct run *r, const struct sim_node *n,
                                 const struct ledger_partition *p);

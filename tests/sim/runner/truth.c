@@ -315,7 +315,8 @@ static bool explains_incomplete_replay(struct run *r, const struct sim_node *n)
         const struct ledger_partition *p = sim_ledger_at(l, i);
         if (!has_recovery_file(n, p))
             continue;
-        if (run_damage_has_hit_batches(r, n, p) || run_copies_have_replaced(r, p) ||
+        if (run_damage_has_hit_batches(r, n, p) || run_damage_has_taken_epochs(r, n, p) ||
+            run_copies_have_replaced(r, p) ||
             (ledger_has_rotted(p) && sim_excused(&r->sim, EXCUSE_ONLY_DISK_ROTS)))
             return true;
     }
