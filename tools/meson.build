@@ -115,6 +115,7 @@ admin_sources = files(
   'kraft-admin/backup/inspect.c', 'kraft-admin/backup/live_topic.c', 'kraft-admin/backup/location.c',
   'kraft-admin/backup/messages.c', 'kraft-admin/backup/moment.c', 'kraft-admin/backup/old_producers.c',
   'kraft-admin/backup/patient_store.c', 'kraft-admin/backup/positions.c', 'kraft-admin/backup/restore.c',
+  'kraft-admin/backup/read_ahead.c', 'kraft-admin/backup/restore_room.c', 'kraft-admin/backup/restore_tier.c',
   'kraft-admin/backup/restore_snapshot.c', 'kraft-admin/backup/restore_topic.c', 'kraft-admin/backup/run_note.c',
   'kraft-admin/backup/send.c', 'kraft-admin/backup/series.c', 'kraft-admin/backup/series_manifest.c',
   'kraft-admin/backup/series_range.c', 'kraft-admin/backup/series_store.c', 'kraft-admin/backup/snapshot.c',

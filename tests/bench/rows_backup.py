@@ -3,8 +3,9 @@
 
 B1  backup create beside two consumers of the same topic: one that discards the records, and one that writes them to a synced file
 B2  backup restore beside a producer that runs for as long
+B3  backup restore of 1,200 small files from a mock of S3, with and without 100 ms for each request
 
-Both also report the command's peak memory, for the topic and for one of 256 MiB. A backup waits for its store, so try --work /dev/shm too.
+B1 and B2 also report the command's peak memory, for the topic and for one of 256 MiB. A backup waits for its store, so try --work /dev/shm too.
 """
 import json
 import math
@@ -16,14 +17,16 @@ from pathlib import Path
 
 from brokers import HOST
 
-ROWS = ['B1', 'B2']
+ROWS = ['B1', 'B2', 'B3']
 FIGURES = [('backup_mb_per_s', 'backup, MB/s', 1), ('consumer_mb_per_s', 'consumer, MB/s', 1), ('to_file_mb_per_s', 'consumer to a file, MB/s', 1),
            ('restore_mb_per_s', 'restore, MB/s', 1), ('producer_mb_per_s', 'producer, MB/s', 1),
            ('time_over_client', "time over the client's", -1), ('time_over_to_file', 'time over that of the consumer to a file', -1),
-           ('peak_mib', 'peak MiB', -1), ('small_peak_mib', 'peak MiB for 256 MiB', -1), ('peak_growth', 'growth of the peak', -1)]
+           ('peak_mib', 'peak MiB', -1), ('small_peak_mib', 'peak MiB for 256 MiB', -1), ('peak_growth', 'growth of the peak', -1),
+           ('near_s', 'without a delay, s', -1), ('far_s', 'with the delay, s', -1), ('far_over_near', 'time over that without a delay', -1)]
 LIMITS = [('B1', 'time_over_client', "B1 time over a consumer's", 2), ('B1', 'time_over_to_file', 'B1 time over that of a consumer to a file', 2),
           ('B2', 'time_over_client', "B2 time over a producer's", 2),
-          ('B1', 'peak_growth', 'B1 growth of the peak memory', 1.1), ('B2', 'peak_growth', 'B2 growth of the peak memory', 1.1)]
+          ('B1', 'peak_growth', 'B1 growth of the peak memory', 1.1), ('B2', 'peak_growth', 'B2 growth of the peak memory', 1.1),
+          ('B3', 'far_over_near', 'B3 time over that without a delay', 2)]
 PARTITIONS, BATCH_BYTES = 4, 256 << 10
 SMALL_BYTES = 256 << 20  # enough to fill every buffer of the commands
 
@@ -97,12 +100,41 @@ def measure(node, rows):
         node.record('B2', 'restore_mb_per_s', large, small, rate, {'producer_mb_per_s': rate})
 
 
+def small_files(bench, peer):
+    """A day of hourly backups of 50 quiet partitions."""
+    import s3_mock  # brokers.py has put tests/lib on the path
+    from backups import in_bucket
+
+    def admin(*args, text=None):
+        begun = time.monotonic()
+        subprocess.run([peer.tool('kraft-admin'), *map(str, args), '-b', f'{HOST}:{peer.port}'], input=text, text=True, check=True, capture_output=True)
+        return time.monotonic() - begun
+
+    def restore(delay):
+        s3.delay, name = delay, bench.new_topic()
+        seconds = admin('backup', 'restore', *location, 'quiet', '--at', 'newest', '--as', name, '-c', 'retention.ms=-1')
+        bench.drop_topic(peer, name)
+        return seconds
+    with s3_mock.S3Mock() as s3:
+        location = in_bucket(s3, Path(bench.work))
+        admin('topics', 'create', 'quiet', '-p', 50)
+        for _ in range(24):
+            admin('produce', 'quiet', '-f', 'json', text=''.join(json.dumps({'key': str(i), 'value': 'v' * 100}) + '\n' for i in range(600)))
+            admin('backup', 'create', *location, 'quiet')
+        for _ in range(bench.opts.pairs):
+            near, far = restore(0), restore(0.1)
+            bench.record('B3', peer, {'near_s': near, 'far_s': far, 'far_over_near': far / near})
+
+
 def run(bench, rows):
     peer = bench.single('kraft')
     try:
         peer.start()
-        node = Node(bench, peer)
-        for _ in range(bench.opts.pairs):
-            measure(node, rows)
+        if 'B3' in rows:
+            small_files(bench, peer)
+        if 'B1' in rows or 'B2' in rows:
+            node = Node(bench, peer)
+            for _ in range(bench.opts.pairs):
+                measure(node, rows)
     finally:
         peer.stop()

@@ -79,7 +79,7 @@ class LoopbackServer:
                 pass
 
         class Server(http.server.ThreadingHTTPServer):
-            request_queue_size = 128
+            request_queue_size = 512
 
             def get_request(self):
                 connection, address = super().get_request()

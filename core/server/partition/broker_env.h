@@ -123,6 +123,7 @@ struct replica_dir {
     atomic_int arrivals;               // copies that have begun here since then
     atomic_int fill_percent;           // see copy_room.h; 0 until the controller has told it
     _Atomic mono_us move_waited;       // when a move last found no room; 0 never
+    _Atomic mono_us restore_waited;    // the same for the restore of a backup
     _Atomic int64_t releasing;         // bytes of removed replicas that wait for their deletion
     struct flusher *flusher;           // NULL without `dir`
     struct group_sync *group_sync;     // the same

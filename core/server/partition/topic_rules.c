@@ -7,6 +7,7 @@
 #include "core/config/check.h"
 #include "core/config/topic_config.h"
 #include "core/controller/loss/restores.h"
+#include "core/metadata/backup_restores.h"
 #include "core/metadata/delta.h"
 #include "core/metadata/image.h"
 #include "core/metadata/mirror/mirrors.h"
@@ -27,10 +28,9 @@ static struct throttled_partitions throttled(const struct image *image, struct s
 }
 
 // Internal topics are still compacted: their coordinators read only the last value of a key.
-static void pause_cleanup(struct slice topic, struct log_config *log, struct tier_config *tier)
+static void pause_cleanup(struct slice topic, struct log_config *log)
 {
     log->retention_ms = log->retention_bytes = -1;
-    tier->local_retention_ms = tier->local_retention_bytes = -1;
     if (!topic_name_is_internal(topic))
         log->min_compaction_lag_ms = INT64_MAX;
 }
@@ -39,6 +39,12 @@ static bool is_restored(const struct image *image, struct slice name)
 {
     const struct image_topic *t = image_topic_named(image, name);
     return t != NULL && restores_hold_topic(image, topic_id(t));
+}
+
+static bool is_from_backup(const struct image *image, struct slice name)
+{
+    const struct image_topic *t = image_topic_named(image, name);
+    return t != NULL && backup_restore_of(image, topic_id(t)).phase != BACKUP_RESTORE_NONE;
 }
 
 // Otherwise a copy could delete what its source still has.
@@ -142,8 +148,14 @@ struct topic_rules *topic_rules_make(const struct image *image, const struct bro
     atomic_init(&r->refs, 1);
     tier_config_resolve(&chain, &r->tier);
     bool held = is_restored(image, topic);
-    if (held || config_resolve_bool(&chain, CONFIG_KIND_BROKER, CLEANUP_PAUSED_KEY))
-        pause_cleanup(topic, &log, &r->tier);
+    bool paused = held || config_resolve_bool(&chain, CONFIG_KIND_BROKER, CLEANUP_PAUSED_KEY);
+    r->is_from_backup = is_from_backup(image, topic);
+    if (paused)
+        pause_cleanup(topic, &log);
+    // The restore of a snapshot pauses the cleanup, and a tiered topic would then fill the disk. Local
+    // retention deletes no record, so it goes on in the topics that come from a backup.
+    if (held || (paused && !r->is_from_backup))
+        r->tier.local_retention_ms = r->tier.local_retention_bytes = -1;
     if (held) // the operator may yet take the copy back
         r->tier.frozen = r->tier.enabled;
     if (follows_source_start(image, topic))

@@ -22,6 +22,7 @@ struct topic_rules {
     struct throttled_partitions throttled_leaders;   // on this broker
     struct throttled_partitions throttled_followers; // on this broker
     struct tier_config tier;                         // says nothing of whether there is a store or a head
+    bool is_from_backup; // its restore may bring more records than the disk holds; see local_retention.c
 };
 
 // Effective configuration of a topic in this image over the broker's own configuration. One reference, the

@@ -30,8 +30,22 @@ bool copy_room_admits(struct broker_env *env, struct log_dir *dir, size_t bytes)
     return false;
 }
 
+static bool is_recent(const struct broker_env *env, mono_us waited)
+{
+    return waited != 0 && node_clock(env->node) < waited + LACKING_US;
+}
+
 bool copy_room_is_lacking(const struct broker_env *env, const struct replica_dir *d)
 {
-    mono_us waited = atomic_load(&d->move_waited);
-    return waited != 0 && node_clock(env->node) < waited + LACKING_US;
+    return is_recent(env, atomic_load(&d->move_waited));
+}
+
+void copy_room_note_restore(const struct broker_env *env, struct replica_dir *d)
+{
+    atomic_store(&d->restore_waited, node_clock(env->node));
+}
+
+bool copy_room_holds_up_restore(const struct broker_env *env, const struct replica_dir *d)
+{
+    return is_recent(env, atomic_load(&d->restore_waited));
 }

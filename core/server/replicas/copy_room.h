@@ -10,5 +10,8 @@ int32_t copy_room_percent(const struct replica_dir *d); // to which copies may f
 // room.
 bool copy_room_admits(struct broker_env *env, struct log_dir *dir, size_t bytes);
 bool copy_room_is_lacking(const struct broker_env *env, const struct replica_dir *d);
+// The restore of a backup has its own limit. While that holds it up, the directory frees what it can.
+void copy_room_note_restore(const struct broker_env *env, struct replica_dir *d);
+bool copy_room_holds_up_restore(const struct broker_env *env, const struct replica_dir *d);
 
 #endif

@@ -143,6 +143,22 @@ static bool holds_up_a_move(struct replica_manager *m, const struct pending_dele
     return d->dir != NULL && copy_room_is_lacking(m->env, replica_dir_of(m->env, d->dir));
 }
 
+// Segments that an undo may yet claim keep their time.
+static bool holds_up_a_restore(struct replica_manager *m, const struct pending_deletion *d)
+{
+    for (unsigned i = 0; d->grace_ms == 0 && i < m->dirs_count; i++) {
+        if (copy_room_holds_up_restore(m->env, &m->dirs[i]) && lies_in(d, m->dirs[i].dir)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_in_the_way(struct replica_manager *m, const struct pending_deletion *d)
+{
+    return is_on_full_disk(m, d) || holds_up_a_move(m, d) || holds_up_a_restore(m, d);
+}
+
 void replica_removal_run(struct replica_manager *m)
 {
     mono_us now = node_clock(m->env->node);
@@ -151,7 +167,7 @@ void replica_removal_run(struct replica_manager *m)
     mutex_lock(&m->lock);
     for (struct pending_deletion **at = &m->pending_deletions; *at != NULL;) {
         struct pending_deletion *d = *at;
-        if (d->due > now && (d->has_failed || !(is_on_full_disk(m, d) || holds_up_a_move(m, d)))) {
+        if (d->due > now && (d->has_failed || !is_in_the_way(m, d))) {
             at = &d->next;
         } else {
             *at = d->next;

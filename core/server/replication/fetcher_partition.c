@@ -9,6 +9,7 @@
 
 #include "core/base/mem.h"
 #include "core/config/server_config.h"
+#include "core/metadata/backup_restores.h"
 #include "core/metadata/image.h"
 #include "core/metadata/mirror/mirrors.h"
 #include "core/replica/mirror/mirror_rules.h"
@@ -304,6 +305,8 @@ static bool is_copy_without_room(const struct followed *e, size_t bytes)
                  free_bytes < bytes + (uint64_t)mirror_bytes_left_free(total, true);
     if (lacks)
         replica_dir_of(e->partition->env, dir)->copy_lacks_room = true;
+    if (lacks && backup_restore_is_source(&origin))
+        copy_room_note_restore(e->partition->env, replica_dir_of(e->partition->env, dir));
     return lacks;
 }
 

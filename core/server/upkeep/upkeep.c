@@ -14,6 +14,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/tier/partition_tier.h"
 #include "core/server/tier/cache/remote_cache.h"
+#include "core/server/replicas/copy_room.h"
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/undo/replica_kept.h"
@@ -30,8 +31,8 @@
 #define IDLE_FLUSH_LOOKS 10 // every so many seconds all partitions are looked at, where no topic has flush.ms
 #define REMOVAL_EVERY_MS 1000 // how precisely file.delete.delay.ms is kept
 #define JOURNAL_FILES_EVERY_MS 1000
-#define SPACE_EVERY_MS 1000          // while a directory is full
-#define FULL_RETENTION_EVERY_MS 5000 // the same
+#define SPACE_EVERY_MS 1000          // while a directory is full, or a restore lacks room
+#define FULL_RETENTION_EVERY_MS 5000 // while a directory is full
 #define DESCRIPTORS_EVERY_MS 2000    // how soon connections get back the descriptors that logs have borrowed
 #define IDLE_FILES_LOOKS 150         // a segment that is unused for this many looks is closed
 #define REOPENED_LOOKS 30            // in which REOPENED_WARNING_FROM segments must be reopened for a warning
@@ -201,8 +202,35 @@ static bool space_due(struct replica_manager *m)
     return any;
 }
 
+static bool restore_waits(struct replica_manager *m)
+{
+    bool any = false;
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        any |= copy_room_holds_up_restore(m->env, &m->dirs[i]);
+    }
+    return any;
+}
+
+static bool room_due(struct replica_manager *m)
+{
+    return space_due(m) || restore_waits(m);
+}
+
+static void yield_to_restore(void *data, struct partition *p)
+{
+    struct log_dir *dir = p->dir;
+    struct wake_list wl = {.count = 0};
+    if (dir != NULL && copy_room_holds_up_restore(p->env, replica_dir_of(p->env, dir))) {
+        local_retention_yield(p, &wl);
+    }
+    wake_list_send(&wl);
+}
+
 static void work_space(struct replica_manager *m)
 {
+    if (restore_waits(m)) {
+        replica_manager_each(m, yield_to_restore, NULL);
+    }
     for (unsigned i = 0; i < m->dirs_count; i++) {
         if (is_full(m, i)) {
             log_dir_review_space(m->dirs[i].dir);
@@ -335,7 +363,7 @@ static void start_cb(struct node_task *t)
         {REMOVAL_EVERY_MS, b->pool_long, replica_removal_run, replica_removal_due},
         {REPLICA_KEPT_REVIEW_MS, b->pool_long, replica_kept_review, replica_kept_review_due},
         {REPLICA_ASIDE_REVIEW_MS, b->pool_long, replica_aside_review, replica_aside_review_due},
-        {SPACE_EVERY_MS, b->pool_short, work_space, space_due},
+        {SPACE_EVERY_MS, b->pool_short, work_space, room_due},
         {FULL_RETENTION_EVERY_MS, b->pool_long, work_retention_for_space, space_due},
         {DESCRIPTORS_EVERY_MS, b->pool_short, work_descriptors, NULL},
     };

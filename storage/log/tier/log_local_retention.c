@@ -24,6 +24,8 @@ static const char *expired_by(struct partition_log *log, unsigned i, uint64_t si
     const struct segment *s = log->loaded->segments[i];
     if (s->base < rules->damaged)
         return "damaged";
+    if (s->base < rules->yielded)
+        return "room_for_restore";
     if (rules->keep_bytes >= 0 && size - s->size >= (uint64_t)rules->keep_bytes)
         return "local.retention.bytes";
     return rules->now > deadline_of(log, i, rules, lock) ? "local.retention.ms" : NULL;
@@ -79,8 +81,9 @@ int plog_local_expire(struct partition_log *log, const struct plog_local_retenti
 {
     *out = (struct plog_local_expiry){.below = plog_start_offset(log)};
     bool within_size = rules->keep_bytes < 0 || log->size < (uint64_t)rules->keep_bytes;
+    bool is_forced = rules->damaged > 0 || rules->yielded > out->below;
     int rc = plog__need_online(log, msg);
-    if (rc || (log->size == 0 && !log->loaded) || (rules->keep_ms < 0 && within_size && rules->damaged == 0))
+    if (rc || (log->size == 0 && !log->loaded) || (rules->keep_ms < 0 && within_size && !is_forced))
         return rc;
     if (!log->loaded)
         rc = examine_idle(log, rules, lock, &out->rests_until, msg);

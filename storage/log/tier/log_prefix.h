@@ -35,6 +35,7 @@ struct plog_local_retention {
     int64_t keep_bytes; // local.retention.bytes; -1 no limit
     log_offset bound;   // nothing at or above it goes
     log_offset damaged; // segments that begin below it go whatever their age; 0 none
+    log_offset yielded; // the same, for segments whose room is needed
 };
 struct plog_local_expiry {
     log_offset below;    // the segments below this offset may go; the local start if there are none

@@ -300,7 +300,7 @@ def test_a_manifest_with_a_right_checksum_and_wrong_contents_is_refused(backup, 
         assert 'manifest is not valid' in backup.said and replicated.partitions(shared[1], 'unedited') == []
 
 
-def test_a_restore_leaves_room_on_the_disk_and_goes_on_once_there_is_more(backup, shared, cluster, tmp_path):
+def test_a_restore_leaves_room_on_the_disk_and_begins_once_there_is_more(backup, shared, cluster, tmp_path):
     filled(shared, 'large')
     shared.admin('produce', 'large', input=('v' * 500_000 + '\n') * 24)
     backup.create('large')
@@ -314,8 +314,8 @@ def test_a_restore_leaves_room_on_the_disk_and_goes_on_once_there_is_more(backup
         filled(small, 'other', b'v')
         filler = Path(disk.path, 'filler')
         filler.write_bytes(bytes(shutil.disk_usage(disk.path).free - (20 << 20)))
-        assert [row['result'] for row in backup.run('restore', '--timeout', '2s', status=1)] == ['unfinished']
-        assert 'disk of broker 1 is nearly full' in backup.said
+        assert [row['result'] for row in backup.run('restore', '--timeout', '2s', status=1)] == ['refused']
+        assert 'needs at least 12.0 MB' in backup.said and replicated.partitions(small[1], 'large') == []
         small.write('other', b'v' * 500_000)
         filler.unlink()
         backup.run('restore', '-c', 'retention.ms=7d')

@@ -388,7 +388,7 @@ def test_a_gap_grows_until_it_aborts_every_open_transaction(backup: Backup, site
     assert producers[1].send('narrow', 'c') == producers[1].end() == producers[0].end(False) == 0
     backup.create('narrow')
     sorted(backup.location.rglob('*.log'))[1].unlink()
-    backup.run('restore', 'narrow', '--at', 'newest', '--as', 'widened', '-c', 'retention.ms=-1', status=1)
+    backup.run('restore', 'narrow', '--at', backup.snapshots()[-1], '--as', 'widened', '-c', 'retention.ms=-1', status=1)
     assert 'offsets 3 to 3 are lost' in backup.said and site.values('widened') == ['c']
 
 

@@ -71,6 +71,7 @@ void live_topic_fini(struct live_topic *t);
 int live_topic_configs(struct admin *a, const struct live_topic *t, json_t *own, json_t *all);
 // Of such configs.
 bool live_topic_has_policy(const json_t *configs, const char *policy);
+bool live_topic_has_flag(const json_t *configs, const char *key);
 int64_t live_topic_limit(const json_t *configs, const char *key); // -1 if it is missing
 
 // ---- positions.c: the positions of groups

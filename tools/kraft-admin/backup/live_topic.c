@@ -87,6 +87,12 @@ bool live_topic_has_policy(const json_t *configs, const char *policy)
     return text && strstr(text, policy);
 }
 
+bool live_topic_has_flag(const json_t *configs, const char *key)
+{
+    const char *text = json_string_value(json_object_get(configs, key));
+    return text && text_equal_fold(slice_str(text), "true");
+}
+
 int64_t live_topic_limit(const json_t *configs, const char *key)
 {
     const char *text = json_string_value(json_object_get(configs, key));

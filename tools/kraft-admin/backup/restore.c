@@ -9,6 +9,43 @@
 #include "tools/kraft-admin/topics/topics.h"
 
 #define OTHER_WAYS "Choose a snapshot with --at, or the backup of Kraft 0.5 with --skip-snapshots"
+#define LISTED_APART_MAX 4 // topics; each costs a request, and a listing of the location one for 1,000 files
+
+// A user may have no right to list more than the topics' folders.
+static void list_location(struct restore *r)
+{
+    r->listing = json_object();
+    if (location_list(r->store, "", STORE_ALL, r->listing, NULL) == 0)
+        return;
+    json_decref(r->listing);
+    r->listing = NULL;
+}
+
+int restore_begin(struct restore *r, struct series *const *order, size_t count)
+{
+    int status = admin_connect(r->a);
+    status = status != ADMIN_OK ? status : restore_tier_find(r->a, &r->has_tier);
+    if (status != ADMIN_OK)
+        return status;
+    if (count > LISTED_APART_MAX)
+        list_location(r);
+    r->room = restore_room_measure(r->a);
+    r->reads = read_ahead_open(r->store, order, count);
+    return ADMIN_OK;
+}
+
+void restore_end(struct restore *r)
+{
+    read_ahead_close(r->reads);
+    restore_room_free(r->room);
+    json_decref(r->listing);
+}
+
+int restore_check_files(const struct restore *r, const struct series *s)
+{
+    return r->listing ? series_find_files(s, r->listing, &r->a->err)
+                      : series_check_files(r->store, s, &r->a->err);
+}
 
 static int restore_chosen(struct restore *r, const struct series *s)
 {
@@ -85,8 +122,9 @@ static int restore_archive(struct restore *r, json_t *names)
     }
     struct series **lists = mem_calloc(json_array_size(names) + 1, sizeof(struct series *));
     status = status != ADMIN_OK ? status : archive_read(&archive, names, ARCHIVE_ALL, lists);
-    status = status != ADMIN_OK ? status : admin_connect(r->a);
+    status = status != ADMIN_OK ? status : restore_begin(r, lists, json_array_size(names));
     status = status != ADMIN_OK ? status : restore_topics(r, names, lists);
+    restore_end(r);
     r->lacks_data |= archive.has_damage;
     for (size_t i = 0; i < json_array_size(names); i++)
         series_free(lists[i]);
@@ -152,8 +190,6 @@ int backup_restore(struct admin *a)
     status = status == ADMIN_OK && r.lacks_data ? ADMIN_REFUSED : status;
     if (json_array_size(r.rows) > 0)
         (void)admin_print(a, json_incref(r.rows), &view);
-    for (unsigned i = 0; i < TRANSFERS; i++)
-        transfer_fini(&r.transfers[i]);
     store_close(r.store);
     json_decref(names);
     json_decref(r.rows);

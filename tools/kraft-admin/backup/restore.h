@@ -4,6 +4,8 @@
 #define KRAFT_TOOLS_ADMIN_BACKUP_RESTORE_H
 
 #include "tools/kraft-admin/backup/backup.h"
+#include "tools/kraft-admin/backup/read_ahead.h"
+#include "tools/kraft-admin/backup/restore_room.h"
 
 enum restore_pass {
     RESTORE_ARCHIVE,        // without --at: all records of a series, and each topic by itself
@@ -11,10 +13,21 @@ enum restore_pass {
     RESTORE_SNAPSHOT,
 };
 
+// What becomes of a snapshot whose files are not all there.
+enum restore_gaps {
+    RESTORE_GAPS_REFUSED,  // another snapshot may be whole, and this one's topics would be in its way
+    RESTORE_GAPS_FOUND,    // the same, and a topic was refused for that
+    RESTORE_GAPS_ACCEPTED, // --at has its exact time
+};
+
 struct restore {
     struct admin *a;
     struct object_store *store;
-    struct transfer transfers[TRANSFERS];
+    json_t *listing; // the size of each key in the location; NULL: each topic's folder is listed by itself
+    struct read_ahead *reads;
+    struct restore_room *room;
+    bool has_tier; // the cluster has an object store for tiered topics
+    enum restore_gaps gaps;
     int64_t number, replication_factor; // of the options; not above 0 without
     bool takes_newest;                  // of each topic's series
     json_t *given;                      // the configs of the options
@@ -23,6 +36,18 @@ struct restore {
     bool has_retention; // a topic that the check has accepted would delete old records
     bool lacks_data;    // the restore gives less than the cluster had, and has said so
 };
+
+// ---- restore.c
+// Connects, and looks at the cluster and the location. `order` is as for read_ahead_open.
+int restore_begin(struct restore *r, struct series *const *order, size_t count);
+void restore_end(struct restore *r); // in any case, before the series are freed
+int restore_check_files(const struct restore *r,
+                        const struct series *s); // as series_check_files, with a->err
+
+// ---- restore_tier.c: the cluster's tiered storage
+int restore_tier_find(struct admin *a, bool *found);
+bool restore_tier_is_uploading(
+    struct admin *a); // some broker has segments to upload, and nothing fails there
 
 // ---- restore_snapshot.c
 int restore_snapshot(struct restore *r, json_t *names); // without names, all of it
@@ -35,7 +60,7 @@ struct restore_run {
     const struct series *series;
     bool is_snapshot;
     struct live_topic topic;
-    struct transfer *transfers; // TRANSFERS of them
+    struct read_ahead *reads;
     struct progress progress;
     struct progress_counts counts;
     const struct series_file *damaged; // the last such file; with a snapshot, the next attempt skips it

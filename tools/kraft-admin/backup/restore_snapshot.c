@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Restores a snapshot: checks all its topics, pauses retention, restores them, and then lets the users in.
 //
-// Nothing changes unless the cluster accepts every topic, so a restore into the wrong cluster revives no
-// right.
+// Nothing changes unless the files are there, and the cluster accepts every topic and has room for them. So a
+// restore into the wrong cluster revives no right, and leaves no topic in the way of a better attempt.
 #include "core/base/mem.h"
 #include "core/config/tier_config.h"
 #include "tools/kraft-admin/backup/restore.h"
+#include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/session/names.h"
 #include "tools/kraft-admin/topics/configs.h"
 
@@ -20,41 +21,59 @@ static void mix_id(struct series *s, const struct snapshot_name *name)
     memcpy(&s->id, bytes, sizeof bytes);
 }
 
-static int restore_topic(struct restore *r, struct snapshot *snapshot, const char *name)
+// Sets series[i] to what the snapshot has of names[i], or leaves it NULL. Returns 0 or an error, with a->err.
+static int read_topics(struct admin *a, struct snapshot *snapshot, const json_t *names,
+                       struct series **series)
 {
-    struct series *s;
-    int status = backup_status(r->a, snapshot_read_topic(snapshot, name, &s, &r->a->err));
-    if (status != ADMIN_OK)
-        return status;
+    int err = 0;
+    for (size_t i = 0; err == 0 && i < json_array_size(names); i++) {
+        err = snapshot_read_topic(snapshot, names_at(names, i), &series[i], &a->err);
+        if (series[i] && !series[i]->damage) {
+            series_narrow(series[i]);
+            mix_id(series[i], &snapshot->name);
+        }
+    }
+    return err;
+}
+
+// The restore of one snapshot.
+struct plan {
+    struct restore *r;
+    struct snapshot snapshot;
+    json_t *names;          // of the topics
+    bool is_whole;          // the command names none
+    struct series **series; // for each name
+    json_t *access;
+    struct errmsg access_failure; // empty if `access` was read
+};
+
+static int restore_topic(struct restore *r, const char *name, const struct series *s)
+{
     if (!s)
         return admin_refused(
             r->a, "the snapshot has no topic %s. Choose another one from 'kraft-admin backup list'", name);
-    if (s->damage) {
-        if (r->pass == RESTORE_SNAPSHOT_CHECK)
-            (void)admin_refused(r->a, "%s: %s. Restore this topic from another snapshot", name, s->damage);
-        restore_add_row(r, s, NULL, "unreadable");
-        r->lacks_data = true;
-    } else {
-        series_narrow(s);
-        mix_id(s, &snapshot->name);
-        status = restore_series(r, s);
-    }
-    series_free(s);
-    return status;
+    if (!s->damage)
+        return restore_series(r, s);
+    if (r->pass == RESTORE_SNAPSHOT_CHECK)
+        (void)admin_refused(r->a, "%s: %s. Restore this topic from another snapshot", name, s->damage);
+    restore_add_row(r, s, NULL, "unreadable");
+    r->lacks_data = true;
+    return ADMIN_OK;
 }
 
-static int run_pass(struct restore *r, struct snapshot *snapshot, const json_t *names, enum restore_pass pass)
+static int run_pass(const struct plan *p, enum restore_pass pass)
 {
+    struct restore *r = p->r;
     int status = ADMIN_OK;
     r->pass = pass;
     json_array_clear(r->rows);
-    for (size_t i = 0; i < json_array_size(names) && status != ADMIN_UNREACHABLE; i++) {
-        int one = restore_topic(r, snapshot, names_at(names, i));
+    for (size_t i = 0; i < json_array_size(p->names) && status != ADMIN_UNREACHABLE; i++) {
+        int one = restore_topic(r, names_at(p->names, i), p->series[i]);
         status = one != ADMIN_OK ? one : status;
     }
     for (size_t i = 0; i < json_array_size(r->rows); i++)
         json_object_set_new(json_array_get(r->rows, i), "snapshot",
-                            json_string(snapshot_label(&snapshot->name).text));
+                            json_string(snapshot_label(&p->snapshot.name).text));
     return status;
 }
 
@@ -76,28 +95,117 @@ static void repeat_notes(struct restore *r, const struct snapshot *s, const json
     }
 }
 
-// Its topics would be in the way of a better snapshot, so an incomplete one must be named by its own time.
-static int refuse_incomplete(const struct restore *r, const struct snapshot *s)
+// ---- another snapshot
+
+static bool has_files(const struct plan *p, struct snapshot *s)
 {
-    struct admin *a = r->a;
-    struct snapshot_list list;
-    if (snapshot_is_complete(s) || strcmp(args_value(&a->args, "at"), snapshot_label(&s->name).text) == 0)
-        return ADMIN_OK;
-    int status = backup_status(a, snapshot_list(r->store, &list, &a->err));
-    for (size_t i = 0; status == ADMIN_OK && i < list.count; i++) {
+    struct admin *a = p->r->a;
+    json_t *names = p->is_whole ? backup_add_keys(json_array(), s->topics) : json_incref(p->names),
+           *access = NULL;
+    bool has = !p->is_whole || snapshot_read_access(s, &access, &a->err) == 0;
+    for (size_t i = 0; has && i < json_array_size(names); i++) {
+        struct series *series;
+        has = snapshot_read_topic(s, names_at(names, i), &series, &a->err) == 0 && series && !series->damage;
+        if (has)
+            series_narrow(series);
+        has = has && restore_check_files(p->r, series) == 0;
+        series_free(series);
+    }
+    json_decref(access);
+    json_decref(names);
+    return has;
+}
+
+static bool can_replace(const struct plan *p, struct snapshot *other)
+{
+    const struct snapshot *s = &p->snapshot;
+    bool has_as_much =
+        (!snapshot_is_limited(other) || snapshot_is_limited(s)) &&
+        json_equal(json_object_get(other->head, "selection"), json_object_get(s->head, "selection"));
+    return snapshot_is_complete(other) && (has_as_much || !p->is_whole) && has_files(p, other);
+}
+
+// Finds the last earlier snapshot that is complete and has its files. The label stays empty without one.
+static int find_replacement(const struct plan *p, struct location_key *label)
+{
+    struct restore *r = p->r;
+    struct snapshot_list list = {0};
+    int status = backup_status(r->a, snapshot_list(r->store, &list, &r->a->err));
+    for (size_t i = 0; status == ADMIN_OK && !label->text[0] && i < list.count; i++) {
         struct snapshot other;
-        if (list.names[i].number > s->name.number)
+        if (list.names[i].number > p->snapshot.name.number || list.names[i].run == p->snapshot.name.run)
             continue;
-        if (snapshot_open(&other, r->store, &list.names[i], &a->err) == 0 && snapshot_is_complete(&other) &&
-            (!snapshot_is_limited(&other) || snapshot_is_limited(s)) &&
-            json_equal(json_object_get(other.head, "selection"), json_object_get(s->head, "selection")))
-            status =
-                admin_refused(a, "take the last complete snapshot with --at %s, or this one with --at %s",
-                              snapshot_label(&other.name).text, snapshot_label(&s->name).text);
+        if (snapshot_open(&other, r->store, &list.names[i], &r->a->err) == 0 && can_replace(p, &other))
+            *label = snapshot_label(&other.name);
         snapshot_close(&other);
     }
     mem_free(list.names);
     return status;
+}
+
+// Its topics would be in the way of a better snapshot, so an incomplete one must be named by its own time.
+static int refuse_incomplete(const struct plan *p)
+{
+    struct location_key other = {""};
+    if (snapshot_is_complete(&p->snapshot) || p->r->gaps == RESTORE_GAPS_ACCEPTED)
+        return ADMIN_OK;
+    int status = find_replacement(p, &other);
+    if (status != ADMIN_OK || !other.text[0])
+        return status;
+    return admin_refused(p->r->a, "take the last complete snapshot with --at %s, or this one with --at %s",
+                         other.text, snapshot_label(&p->snapshot.name).text);
+}
+
+// A location that is still being copied may have a snapshot before its files.
+static void advise_on_gaps(const struct plan *p)
+{
+    struct admin *a = p->r->a;
+    struct location_key other = {""};
+    (void)find_replacement(p, &other);
+    if (other.text[0])
+        (void)admin_refused(a, "take the last snapshot that has all its files with --at %s", other.text);
+    (void)admin_refused(a,
+                        "if the location is still being copied, wait for that. To restore this snapshot "
+                        "without the missing files, use --at %s",
+                        snapshot_label(&p->snapshot.name).text);
+}
+
+// ---- the steps
+
+// If gaps are accepted, the topics come back although the users cannot.
+static int check_access(struct plan *p)
+{
+    int err = p->is_whole ? snapshot_read_access(&p->snapshot, &p->access, &p->access_failure) : 0;
+    if (err == 0)
+        p->access_failure = (struct errmsg){""};
+    if (err == 0 || (location_is_damage(err) && p->r->gaps == RESTORE_GAPS_ACCEPTED))
+        return ADMIN_OK;
+    if (location_is_damage(err))
+        p->r->gaps = RESTORE_GAPS_FOUND;
+    return admin_refused(p->r->a, "%s", p->access_failure.text);
+}
+
+static int check_room(const struct restore *r)
+{
+    int status = restore_room_check(r->room);
+    json_t *row;
+    for (size_t i = 0; status != ADMIN_OK && (row = json_array_get(r->rows, i)); i++)
+        if (strncmp(field_text(row, "result"), "would ", strlen("would ")) == 0)
+            json_object_set_new(row, "result", json_string("refused"));
+    return status;
+}
+
+// It names every obstacle, so that one run tells all that must change.
+static int check(struct plan *p)
+{
+    int status = run_pass(p, RESTORE_SNAPSHOT_CHECK);
+    if (status == ADMIN_UNREACHABLE)
+        return status;
+    int by_access = check_access(p), by_room = check_room(p->r);
+    if (p->r->gaps == RESTORE_GAPS_FOUND)
+        advise_on_gaps(p);
+    status = status != ADMIN_OK ? status : by_access;
+    return status != ADMIN_OK ? status : by_room;
 }
 
 static int pause_cleanup(struct admin *a)
@@ -113,43 +221,64 @@ static int pause_cleanup(struct admin *a)
     return status;
 }
 
-static int restore_opened(struct restore *r, struct snapshot *s, json_t *names)
+static int carry_out(const struct plan *p)
 {
-    struct admin *a = r->a;
-    bool is_whole = json_array_size(names) == 0, is_dry = args_flag(&a->args, "dry-run");
-    json_t *access = NULL;
-    if (is_whole)
-        backup_add_keys(names, s->topics);
-    repeat_notes(r, s, names, is_whole);
-    int status = is_whole ? refuse_incomplete(r, s) : ADMIN_OK;
-    status = status != ADMIN_OK ? status : run_pass(r, s, names, RESTORE_SNAPSHOT_CHECK);
-    if (status != ADMIN_OK && !is_dry)
-        (void)admin_refused(a, "nothing was restored");
-    if (status == ADMIN_OK && !is_dry && r->has_retention)
-        status = pause_cleanup(a);
-    if (status == ADMIN_OK && !is_dry && (status = run_pass(r, s, names, RESTORE_SNAPSHOT)) != ADMIN_OK &&
-        is_whole)
+    struct admin *a = p->r->a;
+    int status = p->r->has_retention ? pause_cleanup(a) : ADMIN_OK;
+    if (status != ADMIN_OK)
+        return status;
+    status = run_pass(p, RESTORE_SNAPSHOT);
+    if (status != ADMIN_OK && p->is_whole)
         (void)admin_refused(a,
                             "users, ACLs and quotas follow once all topics are restored. Go on with --at %s",
-                            snapshot_label(&s->name).text);
-    if (status == ADMIN_OK && is_whole)
-        status = backup_status(a, snapshot_read_access(s, &access, &a->err));
-    if (status == ADMIN_OK && access && !is_dry)
-        status = access_restore(a, access);
-    json_decref(access);
+                            snapshot_label(&p->snapshot.name).text);
+    return status == ADMIN_OK && p->access ? access_restore(a, p->access) : status;
+}
+
+static int restore_read(struct plan *p)
+{
+    struct admin *a = p->r->a;
+    bool is_dry = args_flag(&a->args, "dry-run");
+    repeat_notes(p->r, &p->snapshot, p->names, p->is_whole);
+    int status = p->is_whole ? refuse_incomplete(p) : ADMIN_OK;
+    status = status != ADMIN_OK ? status : check(p);
+    if (status != ADMIN_OK && !is_dry)
+        (void)admin_refused(a, "nothing was restored");
+    if (status == ADMIN_OK && !is_dry)
+        status = carry_out(p);
+    return status == ADMIN_OK && p->access_failure.text[0] ? admin_refused(a, "%s", p->access_failure.text)
+                                                           : status;
+}
+
+static int restore_opened(struct plan *p)
+{
+    struct restore *r = p->r;
+    if (p->is_whole)
+        backup_add_keys(p->names, p->snapshot.topics);
+    if (strcmp(args_value(&r->a->args, "at"), snapshot_label(&p->snapshot.name).text) == 0)
+        r->gaps = RESTORE_GAPS_ACCEPTED;
+    size_t count = json_array_size(p->names);
+    p->series = mem_calloc(count + 1, sizeof(struct series *));
+    int status = backup_status(r->a, read_topics(r->a, &p->snapshot, p->names, p->series));
+    status = status != ADMIN_OK ? status : restore_begin(r, p->series, count);
+    status = status != ADMIN_OK ? status : restore_read(p);
+    restore_end(r);
+    for (size_t i = 0; i < count; i++)
+        series_free(p->series[i]);
+    mem_free(p->series);
+    json_decref(p->access);
     return status;
 }
 
 int restore_snapshot(struct restore *r, json_t *names)
 {
     struct snapshot_list chosen = {0};
-    struct snapshot s = {0};
+    struct plan p = {.r = r, .names = names, .is_whole = json_array_size(names) == 0};
     int status = backup_find_snapshots(r->a, r->store, names, &chosen);
-    status = status != ADMIN_OK ? status
-                                : backup_status(r->a, snapshot_open(&s, r->store, chosen.names, &r->a->err));
-    status = status != ADMIN_OK ? status : admin_connect(r->a);
-    status = status != ADMIN_OK ? status : restore_opened(r, &s, names);
-    snapshot_close(&s);
+    if (status == ADMIN_OK)
+        status = backup_status(r->a, snapshot_open(&p.snapshot, r->store, chosen.names, &r->a->err));
+    status = status != ADMIN_OK ? status : restore_opened(&p);
+    snapshot_close(&p.snapshot);
     mem_free(chosen.names);
     return status;
 }

@@ -5,6 +5,7 @@
 // The cluster remembers only which series a topic is from, and whether it is finished. So the same command
 // continues a restore, from any machine.
 #include "core/config/check.h"
+#include "core/config/tier_config.h"
 #include "core/metadata/backup_restores.h"
 #include "core/protocol/gen/restore_backup_request.h"
 #include "core/protocol/gen/restore_backup_response.h"
@@ -39,13 +40,13 @@ static json_t *configs_for(const struct restore *r, const struct series *s)
         const char *key = json_object_iter_key(it);
         if (json_object_get(r->given, key))
             continue;
-        if (config_find(CONFIG_KIND_TOPIC, slice_str(key)) && !needs_store(key))
+        if (config_find(CONFIG_KIND_TOPIC, slice_str(key)) && (r->has_tier || !needs_store(key)))
             json_object_set(configs, key, json_object_iter_value(it));
         else if (r->pass != RESTORE_SNAPSHOT) // its check has warned
             (void)admin_refused(r->a, "warning: %s: the config %s=%s is left out, since %s", s->topic, key,
                                 field_text(s->configs, key),
-                                needs_store(key) ? "it is for tiered storage; --config sets it"
-                                                 : "Kraft does not know it");
+                                needs_store(key) && !r->has_tier ? "this cluster has no tiered storage"
+                                                                 : "Kraft does not know it");
     }
     json_object_update(configs, r->given);
     return configs;
@@ -57,15 +58,25 @@ static int16_t factor_of(const struct job *j)
                                                   : j->run.series->replication_factor);
 }
 
+// Those that apply to the topic: its own, and then `defaults`. The result is the caller's.
+static json_t *all_configs(const struct job *j, json_t *defaults)
+{
+    json_t *all = json_copy(j->configs);
+    json_object_update_missing(all, defaults);
+    return all;
+}
+
 // Sets on the topic what it had by default, where this cluster's default differs.
 static void keep_defaults(const struct job *j, const json_t *effective)
 {
-    json_t *defaults = j->run.series->defaults;
+    json_t *defaults = j->run.series->defaults, *former = all_configs(j, defaults);
+    bool is_tiered = j->r->has_tier && live_topic_has_flag(former, TIER_ENABLE_KEY);
+    json_decref(former);
     for (void *it = json_object_iter(defaults); it; it = json_object_iter_next(defaults, it)) {
         const char *name = json_object_iter_key(it);
         const struct config_key *key = config_find(CONFIG_KIND_TOPIC, slice_str(name));
         json_t *value = json_object_iter_value(it);
-        if (!key || needs_store(name) || json_object_get(j->configs, name) ||
+        if (!key || (needs_store(name) && !is_tiered) || json_object_get(j->configs, name) ||
             json_equal(value, json_object_get(effective, name)))
             continue;
         bool blocks =
@@ -78,8 +89,7 @@ static void keep_defaults(const struct job *j, const json_t *effective)
 
 static bool has_retention(const struct job *j)
 {
-    json_t *all = json_copy(j->configs);
-    json_object_update_missing(all, j->run.series->defaults);
+    json_t *all = all_configs(j, j->run.series->defaults);
     bool has = live_topic_has_policy(all, "delete") &&
                (live_topic_limit(all, "retention.ms") >= 0 || live_topic_limit(all, "retention.bytes") >= 0);
     json_decref(all);
@@ -329,18 +339,61 @@ static int fill(struct job *j)
 
 // ---- one topic
 
-// A missing file refuses nothing, since it costs only its own records.
-static int check_for_snapshot(struct job *j, const json_t *effective)
+// The controller tells the defaults only for a new topic. One that exists has got those of the backup.
+static void claim_room(const struct job *j, json_t *effective)
+{
+    const struct series *s = j->run.series;
+    json_t *all = all_configs(j, j->phase == BACKUP_RESTORE_NONE ? effective : s->defaults);
+    if (!j->r->has_tier)
+        json_object_del(all, TIER_ENABLE_KEY);
+    if (j->phase == BACKUP_RESTORE_FINISHED)
+        restore_room_note_finished(j->r->room, j->run.topic.name, all);
+    else
+        restore_room_claim(j->r->room, s, j->run.topic.name, all, factor_of(j));
+    json_decref(all);
+}
+
+// Without a snapshot, a topic gets the room that those in front of it have left.
+static int check_own_room(const struct job *j, json_t *effective)
+{
+    claim_room(j, effective);
+    int status = restore_room_check(j->r->room);
+    if (status != ADMIN_OK)
+        restore_room_withdraw(j->r->room);
+    return status;
+}
+
+// Where gaps are accepted, only the attempt to read a file decides, since a listing may be late.
+static int check_snapshot_files(const struct job *j)
+{
+    struct restore *r = j->r;
+    int err = restore_check_files(r, j->run.series);
+    if (err == 0)
+        return ADMIN_OK;
+    int status = admin_refused(j->a, "%s: %s", j->run.series->topic, j->a->err.text);
+    if (err == ERR_NOTFOUND && r->gaps == RESTORE_GAPS_ACCEPTED) {
+        r->lacks_data |= args_flag(&j->a->args, "dry-run");
+        return ADMIN_OK;
+    }
+    if (err == ERR_NOTFOUND)
+        r->gaps = RESTORE_GAPS_FOUND;
+    return status;
+}
+
+static int check_for_snapshot(struct job *j, json_t *effective)
 {
     struct admin *a = j->a;
+    size_t validated = json_object_size(j->configs);
     keep_defaults(j, effective);
     if (j->r->pass != RESTORE_SNAPSHOT_CHECK)
         return ADMIN_OK;
     j->r->has_retention |= has_retention(j);
-    if (args_flag(&a->args, "dry-run") && series_check_files(j->run.store, j->run.series, &a->err) != 0) {
-        (void)admin_refused(a, "%s: %s", j->run.series->topic, a->err.text);
-        j->r->lacks_data = true;
-    }
+    claim_room(j, effective);
+    int status = check_snapshot_files(j);
+    if (status == ADMIN_OK && json_object_size(j->configs) > validated) // they may contradict --config
+        status = ask_controller(j, STEP_VALIDATE, NULL);
+    if (status != ADMIN_OK)
+        return status;
     return positions_check(a, j->run.series);
 }
 
@@ -350,15 +403,17 @@ static int check(struct job *j)
     json_t *effective = json_object();
     int status = ask_controller(j, STEP_VALIDATE, effective);
     if (status == ADMIN_OK && j->phase == BACKUP_RESTORE_FINISHED) {
+        claim_room(j, effective);
         status = check_finished(j);
     } else if (status == ADMIN_OK && j->run.is_snapshot) {
         status = check_for_snapshot(j, effective);
-    } else if (status == ADMIN_OK && series_check_files(j->run.store, j->run.series, &a->err) != 0) {
+    } else if (status == ADMIN_OK && restore_check_files(j->r, j->run.series) != 0) {
         status = admin_refused(a, "%s: %s", j->run.series->topic, a->err.text);
     } else if (status == ADMIN_OK) {
         int by_retention = check_retention(j, effective);
         status = positions_check(a, j->run.series);
         status = status != ADMIN_OK ? status : by_retention;
+        status = status != ADMIN_OK ? status : check_own_room(j, effective);
     }
     json_decref(effective);
     return status;
@@ -403,7 +458,7 @@ int restore_series(struct restore *r, const struct series *s)
                             .series = s,
                             .is_snapshot = r->pass != RESTORE_ARCHIVE,
                             .topic = {.name = name, .partitions_count = s->partitions_count},
-                            .transfers = r->transfers},
+                            .reads = r->reads},
                     .configs = configs_for(r, s)};
     int status = check(&j);
     if (status == ADMIN_OK && j.phase == BACKUP_RESTORE_FINISHED) {

@@ -7,10 +7,14 @@
 #include "core/protocol/gen/restore_batches_response.h"
 #include "core/record/builder.h"
 #include "tools/kraft-admin/backup/restore.h"
+#include "tools/kraft-admin/text/units.h"
 
 #define REQUEST_BYTES (1 << 20) // unless one batch is larger
 #define IN_FLIGHT_MAX 2
-#define WAIT_MS_MAX 5000 // of a leader for its followers
+#define GATHERED_FILE_BYTES (64 << 10) // files below this size share a request
+#define ROOM_PAUSE_MS 500              // before another attempt at a full disk, which may read files again
+#define UPLOAD_WAIT_MS_MAX 900000      // beyond --timeout: a commit of 32 large segments may take that long
+#define WAIT_MS_MAX 5000               // of a leader for its followers
 
 // One attempt. Its functions return 0 or an ERR_ code with a->err, and ERR_INVALID if no other can succeed.
 struct sender {
@@ -22,6 +26,7 @@ struct sender {
     unsigned in_flight;
     log_offset sent;                             // where the log ends once the requests in flight are done
     struct kp_restore_batches_response response; // the last one
+    struct strbuf gathered;                      // whole small files that are yet to be sent
 };
 
 static int send_request(struct sender *s, struct slice batches)
@@ -54,6 +59,8 @@ static int receive(struct sender *s, struct errmsg *why)
         r->error_message.len > 0 ? r->error_message : slice_str(kafka_error_text(r->error_code));
     if (r->error_code == KE_OFFSET_OUT_OF_RANGE)
         err = ERR_RANGE;
+    else if (r->error_code == KE_KAFKA_STORAGE_ERROR)
+        err = ERR_NOSPACE;
     else
         err = kafka_error_is_retriable(r->error_code) ? ERR_AGAIN : ERR_INVALID;
     return err_set(why, err, "%s: " SLICE_FMT, kafka_error_name(r->error_code), SLICE_ARG(text));
@@ -148,29 +155,60 @@ static int send_aborts(struct sender *s, const struct series_file *lost)
     return err != 0 ? err : receive_until(s, 0);
 }
 
-static int take_file(struct sender *s, const struct series_file *file, struct transfer *t)
+static int send_gathered(struct sender *s)
+{
+    int err = s->gathered.len > 0 ? send_file(s, strbuf_slice(&s->gathered)) : 0;
+    strbuf_clear(&s->gathered);
+    return err;
+}
+
+// Only a file that send_file takes whole may be gathered, so that a flaw is charged to the file that has it.
+static bool may_gather(const struct sender *s, const struct series_file *file, struct slice bytes)
+{
+    struct batch_iter it = batch_iter_of(bytes);
+    if (bytes.len >= GATHERED_FILE_BYTES || file->base < s->sent || file->base < s->stored->start)
+        return false;
+    while (batch_iter_next(&it))
+        if (batch_base_offset(it.batch) < file->base)
+            return false;
+    return it.rest.len == 0;
+}
+
+static int send_or_gather(struct sender *s, const struct series_file *file, struct slice bytes)
+{
+    if (may_gather(s, file, bytes)) {
+        strbuf_add(&s->gathered, bytes.data, bytes.len);
+        return s->gathered.len + GATHERED_FILE_BYTES < REQUEST_BYTES ? 0 : send_gathered(s);
+    }
+    int err = send_gathered(s);
+    return err != 0 ? err : send_file(s, bytes);
+}
+
+// What was gathered goes out before any wait for the store, and before a failure ends the attempt.
+static int take_file(struct sender *s, const struct series_file *file)
 {
     struct restore_run *run = s->run;
-    int err = transfer_wait(t, &s->a->err);
+    if (file->end <= s->sent) // the log has it, or it lies in a gap
+        return 0;
+    uint8_t *bytes;
+    size_t len;
+    int err =
+        file != run->gap && read_ahead_seek(run->reads, run->series, s->index, file) ? 0 : send_gathered(s);
+    if (err != 0)
+        return err;
     if (file == run->gap)
         return send_aborts(s, run->damaged);
-    if (file->end <= s->sent) // in that gap
-        return 0;
+    err = read_ahead_wait(run->reads, &bytes, &len, &s->a->err);
     if (err == 0 && run->is_snapshot)
-        old_producers_rename(t->data, t->len);
+        old_producers_rename(bytes, len);
     if (err == 0)
-        err = send_file(s, slice_of(t->data, t->len));
+        err = send_or_gather(s, file, slice_of(bytes, len));
     else
         err = location_is_damage(err) ? ERR_CORRUPT : ERR_INVALID;
     if (err != ERR_CORRUPT)
         return err;
     run->gap = run->damaged = file;
     return ERR_INVALID;
-}
-
-static struct transfer *transfer_of(const struct sender *s, size_t file)
-{
-    return &s->run->transfers[file % TRANSFERS];
 }
 
 static void show_progress(const struct sender *s, size_t files_sent)
@@ -192,15 +230,12 @@ static int send_files(struct sender *s)
     while (at < p->files_count && p->files[at].end <= s->sent)
         at++;
     int err = 0;
-    for (size_t asked = at; err == 0 && at < p->files_count; at++) {
-        for (; asked < p->files_count && asked < at + TRANSFERS; asked++)
-            transfer_start_get(transfer_of(s, asked), s->run->store,
-                               series_file_key(s->run->series, s->index, &p->files[asked]), p->files[asked]);
-        err = take_file(s, &p->files[at], transfer_of(s, at));
+    for (; err == 0 && at < p->files_count; at++) {
+        err = take_file(s, &p->files[at]);
         show_progress(s, at + 1);
     }
-    for (size_t i = 0; i < TRANSFERS; i++)
-        (void)transfer_wait(transfer_of(s, i), NULL);
+    err = err != 0 ? err : send_gathered(s);
+    strbuf_fini(&s->gathered);
     return err != 0 ? err : receive_until(s, 0);
 }
 
@@ -241,22 +276,38 @@ static int attempt(struct restore_run *run, partition_id index, bool settles, lo
     return err;
 }
 
+// A tiered topic may be larger than the disk. The restore then goes at the pace of the uploads, and one of
+// those can take longer than --timeout.
+static bool waits_for_uploads(struct admin *a, int64_t *since_ms, int64_t *waiting_since_ms)
+{
+    *waiting_since_ms = *waiting_since_ms ? *waiting_since_ms : kclient_now_ms();
+    if (kclient_now_ms() - *waiting_since_ms > UPLOAD_WAIT_MS_MAX || !restore_tier_is_uploading(a))
+        return false;
+    *since_ms = 0;
+    return true;
+}
+
 int restore_send_partition(struct restore_run *run, partition_id index, bool settles)
 {
     struct admin *a = run->a;
     const struct series_file *known = run->damaged;
-    int64_t since_ms = 0;
+    int64_t since_ms = 0, waiting_since_ms = 0;
     for (log_offset reached = 0, before = 0; run->series->partitions[index].end > 0; before = reached) {
         int err = attempt(run, index, settles, &reached);
         if (err == 0)
             break;
-        since_ms = reached > before ? 0 : since_ms;
-        if (!backup_may_pass(err) || !admin_retry(a, &since_ms)) {
+        if (reached > before)
+            since_ms = waiting_since_ms = 0;
+        if (!backup_may_pass(err) ||
+            !(admin_retry(a, &since_ms) ||
+              (err == ERR_NOSPACE && waits_for_uploads(a, &since_ms, &waiting_since_ms)))) {
             progress_clear(&run->progress);
             if (run->is_snapshot && run->damaged != known)
                 return RESTORE_DAMAGED;
             return admin_refused(a, "%s-%d: %s", run->topic.name, index, a->err.text);
         }
+        if (err == ERR_NOSPACE)
+            sleep_ms(ROOM_PAUSE_MS);
         (void)live_topic_find(a, &run->topic);
     }
     return ADMIN_OK;

@@ -14,6 +14,7 @@
 #include "core/server/broker/preload.h"
 #include "core/server/partition/mirror/partition_mirror.h"
 #include "core/server/partition/partition_query.h"
+#include "core/server/replicas/copy_room.h"
 #include "storage/dir/log_dir.h"
 
 #define OFFSET_MAX (INT64_MAX - 2 * (int64_t)INT32_MAX) // a batch that starts here cannot overflow
@@ -74,8 +75,10 @@ static bool lacks_room(const struct restore_op *op)
     bool lacks = bytes > 0 && dir && !log_dir_is_offline(dir) &&
                  log_dir_room(dir, &free_bytes, &total) == 0 &&
                  free_bytes < bytes + (uint64_t)mirror_bytes_left_free(total, false);
-    if (lacks)
+    if (lacks) {
         replica_dir_of(&op->broker->env, dir)->copy_lacks_room = true;
+        copy_room_note_restore(&op->broker->env, replica_dir_of(&op->broker->env, dir));
+    }
     return lacks;
 }
 

@@ -324,6 +324,7 @@ void partition_set_head(struct partition *p, const struct remote_head *head, str
         p->state.log_start = lower(p->state.log_start, higher(head->start, plog_prefix_start(p->log)));
     p->tier->sought_epochs &= head->branch == p->tier->head.branch && head->start < p->tier->head.end;
     p->tier->head = *head;
+    p->tier->has_expired |= p->rules->is_from_backup && head->objects > 0; // see local_retention.c
     partition_tier_review_locked(p, wl);
     partition_wake_watches_locked(p, 0, true, wl);
     mutex_unlock(&p->lock);

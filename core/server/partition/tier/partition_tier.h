@@ -25,10 +25,11 @@ struct tier_cut {
 struct partition_tier {
     struct remote_head head; // as committed; zero without one
     log_offset
-        verified_end;    // the batches, unlike the epoch history, do not contradict the head that ends here
-    time_ms rests_until; // local retention takes nothing from the idle log before then
-    bool sought_epochs;  // the tier's last footer was read for lost epochs, so it is no use to wait for them
-    bool has_expired;    // local segments may go once the tier resyncer has found their objects
+        verified_end;     // the batches, unlike the epoch history, do not contradict the head that ends here
+    log_offset yield_end; // segments below it leave the disk once they are uploaded, whatever their age
+    time_ms rests_until;  // local retention takes nothing from the idle log before then
+    bool sought_epochs;   // the tier's last footer was read for lost epochs, so it is no use to wait for them
+    bool has_expired;     // local segments may go once the tier resyncer has found their objects
     struct tier_cut cut;
     bool queued; // the tier resyncer has a job for the partition
 };

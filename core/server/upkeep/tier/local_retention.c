@@ -9,6 +9,10 @@
 //  - this broker has just found its objects in the store, and the manifest that lists them.
 //
 // The last step waits for the store, so it runs on the tier resyncer's pool. Its result is never kept.
+//
+// The restore of a backup writes months of records between two retention checks. So a topic from a backup is
+// checked after each upload too. If a restore still finds no room, such topics yield all that they have on
+// that disk: their active segments alone could fill it, and would stay until they were full.
 #include "core/server/upkeep/tier/local_retention.h"
 
 #include "core/server/partition/mirror/partition_mirror.h"
@@ -58,7 +62,8 @@ static struct plog_local_retention rules_of(const struct partition *p, time_ms n
                                          .keep_ms = p->rules->tier.local_retention_ms,
                                          .keep_bytes = p->rules->tier.local_retention_bytes,
                                          .bound = bound,
-                                         .damaged = damage_below(p, bound)};
+                                         .damaged = damage_below(p, bound),
+                                         .yielded = p->tier->yield_end};
 }
 
 // Asked again whenever the lock was released, because the tier may have been turned off meanwhile.
@@ -111,6 +116,18 @@ void local_retention_run(struct partition *p, struct wake_list *wl)
     p->tier->has_expired |= expire_locked(p).below > 0;
     partition_tier_review_locked(p, wl);
     unlock_both(p);
+}
+
+void local_retention_yield(struct partition *p, struct wake_list *wl)
+{
+    mutex_lock(&p->lock);
+    if (is_usable(p) && p->rules->is_from_backup && partition_local_start_locked(p) < p->state.log_end) {
+        p->tier->yield_end = p->state.log_end;
+        p->tier->rests_until = 0;
+        p->tier->has_expired = true;
+        partition_tier_review_locked(p, wl);
+    }
+    mutex_unlock(&p->lock);
 }
 
 // ---- with the store -------------------------------------------------------------------------------------

@@ -1,0 +1,255 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What kraft-admin backup restore checks before it begins, tiered topics, and its reading ahead."""
+import json
+import time
+
+import hosts
+import kraft
+import pytest
+import replicated
+import sites
+import wire
+from backups import Backup, filled, in_bucket, records, trim
+
+MIB = 1 << 20
+TIERED = {'remote.storage.enable': 'true', 'retention.ms': 10**12}
+OWN_TIMERS = {'log.retention.check.interval.ms': None, 'log.segment.delete.delay.ms': None}  # five minutes, and one
+
+
+@pytest.fixture(scope='module')
+def source(tmp_path_factory):
+    settings = sites.SINGLE | sites.tiering(tmp_path_factory.mktemp('store')) | {'log.local.retention.ms': 86400000}
+    with kraft.Cluster() as cluster:
+        yield sites.Site([cluster.single(extra=settings)])
+
+
+@pytest.fixture
+def backup(source, tmp_path):
+    return Backup(source, tmp_path / 'backup')
+
+
+@pytest.fixture
+def disk(cluster, tmp_path):
+    """Mounts a file system of so many MiB."""
+    disks = []
+
+    def mount(mib):
+        try:
+            disks.append(hosts.Disk(str(tmp_path / f'disk{len(disks)}'), mib * MIB))
+        except OSError:
+            pytest.skip('needs the right to mount a file system')
+        return disks[-1]
+    yield mount
+    for node in cluster.nodes:
+        node.kill()
+    for each in disks:
+        each.remove()
+
+
+def site_on(cluster, *brokers, extra=None):
+    """A broker for each list of disks. The first is the controller too."""
+    nodes = []
+    for node_id, disks in enumerate(brokers, 1):
+        settings = sites.SINGLE | (extra or {}) | {'log.dirs': ','.join(f'{each.path}/logs' for each in disks),
+                                                   'metadata.log.dir': f'{cluster.root}/metadata{node_id}'}
+        if nodes:
+            nodes.append(cluster.add(node_id, roles='broker', bootstrap=nodes[0].bootstrap, extra=settings))
+            nodes[-1].format(cluster.cluster_id, '--no-initial-controllers')
+            nodes[-1].start()
+        else:
+            nodes.append(cluster.single(extra=settings))
+    nodes[0].wait_answer()
+    sites.until('all brokers', lambda: all(len(kraft.live_brokers(node.port)) == len(nodes) for node in nodes))
+    return sites.Site(nodes)
+
+
+def large(site, topic, megabytes, configs=None, partitions=1):
+    site.create_topic(topic, [[1]] * partitions, configs)
+    for index in range(partitions):
+        site.admin('produce', topic, '-p', str(index), input=''.join(f'{i:0500000}\n' for i in range(2 * megabytes // partitions)))
+
+
+def results(rows):
+    return [row['result'] for row in rows]
+
+
+def assert_untouched(site):
+    assert json.loads(site.admin('topics', 'list', '-o', 'json').stdout) == []
+    assert 'paused' not in site.admin('health').stdout
+
+
+# ---- files
+
+def test_a_snapshot_that_lacks_a_file_is_refused_and_the_last_whole_one_is_named(cluster, tmp_path):
+    site = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+    backup, topics, taken = Backup(site, tmp_path / 'backup'), [f't{n}' for n in range(6)], []
+    for topic in topics:
+        filled(site, topic, configs={'retention.ms': 10**12})
+    for value in b'a', b'b', b'c':
+        before = backup.files()
+        site.write('t5', value)
+        taken.append(backup.run('create')[0]['snapshot'])
+        if value == b'b':
+            late, = (path for path in backup.files().keys() - before.keys() if path.suffix == '.log')
+    late.unlink()
+    site.admin('topics', 'delete', *topics)
+    for options in (), ('--dry-run',), ('t5',):
+        assert results(backup.run('restore', '--at', 'newest', *options, status=1))[-1] == 'refused'
+        assert f'all its files with --at {taken[0]}' in backup.said and f'missing files, use --at {taken[2]}' in backup.said
+        assert_untouched(site)
+    assert results(backup.run('restore', 't0', '--at', 'newest', '--dry-run')) == ['would restore']
+    assert results(backup.run('restore', '--at', taken[2], status=1)) == ['restored'] * 5 + ['lacks records']
+    assert site.values('t5') == ['a', 'c']
+
+
+def test_a_snapshot_that_lacks_its_users_is_refused_too(cluster, tmp_path):
+    site = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+    backup = Backup(site, tmp_path / 'backup')
+    filled(site, 't', b'a')
+    site.admin('users', 'set', 'alice', input='password')
+    taken = [backup.run('create')[0]['snapshot'] for _ in range(2)]
+    max(backup.location.glob('_access/*')).unlink()
+    site.admin('topics', 'delete', 't')
+    backup.run('restore', '--at', 'newest', status=1)
+    assert f'all its files with --at {taken[0]}' in backup.said
+    assert_untouched(site)
+    backup.run('restore', '--at', taken[1], '--dry-run', status=1)
+    assert results(backup.run('restore', '--at', taken[1], status=1)) == ['restored'] and '_access' in backup.said
+
+
+# ---- room
+
+def test_topics_that_fit_only_one_by_one_are_refused(backup, source, cluster, disk):
+    large(source, 'sum-a', 12, {'retention.ms': 10**12})
+    large(source, 'sum-b', 14)
+    backup.run('create', 'sum-*')
+    small = disk(64)
+    backup.site = site = site_on(cluster, [small])
+    small.fill(leave=32 * MIB)
+    for options in ('--dry-run',), ():
+        assert results(backup.run('restore', '--at', 'newest', *options, status=1)) == ['refused', 'refused']
+        assert 'needs at least 26.0 MB' in backup.said and 'sum-b takes the most' in backup.said
+        assert_untouched(site)
+    assert results(backup.run('restore', '--dry-run', status=1)) == ['would restore', 'refused']
+    trim(source, 'sum-b', 24)
+    Backup(source, backup.location).run('create', 'sum-*')
+    assert results(backup.run('restore', '--at', 'newest')) == ['restored', 'restored']
+
+
+@pytest.mark.slow
+def test_a_disk_that_fills_meanwhile_stops_the_restore_and_what_it_has_counts_as_room(source, s3, cluster, disk, tmp_path):
+    backup = Backup(source, *in_bucket(s3, tmp_path))
+    large(source, 'meanwhile', 14)
+    backup.create('meanwhile')
+    source.admin('produce', 'meanwhile', input=('v' * 500_000 + '\n') * 12)
+    backup.create('meanwhile')
+    small = disk(64)
+    backup.site = site = site_on(cluster, [small])
+    filled(site, 'other', b'v')
+    held = s3.hold(method='GET', pattern=rf'{28:020}\.')
+    with backup.start('restore', '--at', 'newest', '--timeout', '10') as restore:
+        sites.until('the first file', lambda: len(replicated.log_bytes(f'{small.path}/logs', 'meanwhile')) > 14e6)
+        small.fill(leave=13 * MIB)
+        held.release()
+        assert 'disk of broker 1 is nearly full' in restore.communicate(timeout=100)[1] and restore.returncode == 1
+    site.write('other', b'v' * 50_000)
+    small.empty()
+    small.fill(leave=22 * MIB)
+    assert results(backup.run('restore', '--at', 'newest')) == ['restored']
+    assert site.batches('meanwhile') == source.batches('meanwhile')
+
+
+@pytest.mark.slow
+def test_each_replica_needs_a_broker_and_each_partition_a_disk(backup, source, cluster, disk):
+    large(source, 'whole', 20)
+    large(source, 'halves', 20, partitions=2)
+    backup.run('create', 'whole', 'halves')
+    disks = [disk(64), disk(64), disk(64)]
+    backup.site = site = site_on(cluster, disks[:2], disks[2:])
+    for each in disks:
+        each.fill(leave=28 * MIB)
+    backup.run('restore', 'whole', '--at', 'newest', status=1)
+    assert 'a partition of whole needs at least 20.0 MB on one disk' in backup.said
+    disks[0].empty()
+    backup.run('restore', 'halves', '--at', 'newest', '--replication-factor', '2', status=1)
+    assert '20.0 MB on the broker with the least room' in backup.said and 'lower --replication-factor' in backup.said
+    assert_untouched(site)
+    assert results(backup.run('restore', 'halves', '--at', 'newest')) == ['restored']
+
+
+# ---- tiered topics
+
+def test_a_tiered_topic_comes_back_tiered_where_there_is_a_store(backup, source, cluster, tmp_path):
+    filled(source, 'kept', b'a', b'b', configs=TIERED | {'local.retention.bytes': 5000})
+    backup.create('kept')
+    backup.site = site = sites.Site([cluster.single(extra=sites.SINGLE | sites.tiering(tmp_path))])
+    backup.run('restore', '--at', 'newest')
+    described = site.admin('topics', 'describe', 'kept').stdout
+    assert all(config in described for config in ('remote.storage.enable=true', 'local.retention.bytes=5000', 'local.retention.ms=86400000'))
+    assert 'left out' not in backup.said
+    backup.run('restore', 'kept', '--at', 'newest', '--as', 'brief', '-c', 'retention.ms=1h', '--dry-run', status=1)
+    assert 'local.retention.ms' in backup.said
+    with kraft.Cluster() as other:
+        backup.site = plain = sites.Site([other.single(extra=dict(sites.SINGLE))])
+        backup.run('restore', '--at', 'newest')
+        assert 'remote.storage.enable=true is left out, since this cluster has no tiered storage' in backup.said
+        assert plain.values('kept') == ['a', 'b'] and 'local.' not in plain.admin('topics', 'describe', 'kept').stdout
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(('brokers', 'configs'), [(1, {'segment.bytes': 2 * MIB}), (1, {}), (2, {'segment.bytes': 2 * MIB})],
+                         ids=['small segments', 'a segment larger than the disk', 'two replicas'])
+def test_a_tiered_topic_larger_than_the_disk_needs_no_retention_check_and_no_resume(backup, source, cluster, disk, tmp_path, brokers, configs):
+    topic = f'vast{time.monotonic_ns()}'
+    large(source, topic, 72, TIERED | configs | {'local.retention.bytes': MIB}, partitions=2)
+    trim(source, topic, 3)
+    large(source, f'{topic}-next', 10)
+    backup.run('create', f'{topic}*')
+    (tmp_path / 'store').mkdir()
+    backup.site = site = site_on(cluster, *([disk(48)] for _ in range(brokers)), extra=sites.tiering(tmp_path / 'store') | OWN_TIMERS)
+    restore = 'restore', '--at', 'newest', '--replication-factor', str(brokers)
+    backup.run(*restore, '-c', 'local.retention.bytes=-2', status=1)
+    assert 'A tiered topic needs only' in backup.said
+    assert results(backup.run(*restore, timeout=300)) == ['restored', 'restored'] and 'paused' in backup.said
+    for index in 0, 1:
+        assert site.batches(topic, index) == source.batches(topic, index)
+        site.wait_isr(topic, range(1, brokers + 1), index)
+    assert site.offset(topic, sites.EARLIEST) == 3
+
+
+def test_the_pause_keeps_the_old_records_of_a_tiered_topic_but_not_on_the_disk(backup, source, cluster, tmp_path):
+    source.create_topic('aged', [[1]], TIERED)
+    source.produce('aged', wire.batch([b'a', b'b']))  # years old
+    backup.create('aged')
+    backup.site = site = sites.Site([cluster.single(extra=sites.SINGLE | sites.tiering(tmp_path) | {'kraft.log.retention.clock.wait.ms': 0})])
+    backup.run('restore', '--at', 'newest', '-c', 'retention.ms=2d')
+    sites.until('local retention', lambda: not replicated.log_bytes(site[1].data, 'aged'))
+    assert records(site, 'aged') == [(0, 'a'), (1, 'b')]
+    site.admin('cleanup', 'resume')
+    sites.until('retention', lambda: site.offset('aged', sites.EARLIEST) == 2)
+
+
+# ---- reading ahead
+
+@pytest.mark.parametrize('options', [('--at', 'newest'), ()])
+def test_small_files_are_read_at_once_across_partitions_and_topics(cluster, s3, tmp_path, options):
+    site = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+    backup, topics = Backup(site, *in_bucket(s3, tmp_path)), ['one', 'two', 'three']
+    for topic in topics:
+        site.create_topic(topic, [[1]] * 2)
+    for run in range(4):
+        for topic in topics:
+            for index in 0, 1:
+                site.write(topic, f'{topic}{index}{run}'.encode(), partition=index)
+        backup.run('create')
+    wanted = {topic: sorted(site.values(topic)) for topic in topics}
+    site.admin('topics', 'delete', *topics)
+    held = s3.hold(method='GET', pattern=r'\.log')
+    with backup.start('restore', *options) as restore:
+        try:
+            sites.until('a request for each file', lambda: held.hits == 24)
+        finally:
+            held.release()
+        assert restore.wait(60) == 0
+    assert {topic: sorted(site.values(topic)) for topic in topics} == wanted
+    assert sum(method == 'GET' and '.log' in url for method, url, _ in s3.requests) == 24
