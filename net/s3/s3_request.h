@@ -6,7 +6,7 @@
 #include "net/s3/credentials.h"
 #include "storage/tier/store_impl.h"
 
-#define S3_IDLE_SESSIONS_MAX 32 // each keeps a connection open
+#define S3_IDLE_SESSIONS_MAX 256 // each keeps a connection open; a restore uses as many at once
 
 struct s3_store {
     struct object_store store;
