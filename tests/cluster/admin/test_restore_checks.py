@@ -95,7 +95,7 @@ def test_a_snapshot_that_lacks_a_file_is_refused_and_the_last_whole_one_is_named
     site.admin('topics', 'delete', *topics)
     for options in (), ('--dry-run',), ('t5',):
         assert results(backup.run('restore', '--at', 'newest', *options, status=1))[-1] == 'refused'
-        assert f'all its files with --at {taken[0]}' in backup.said and f'missing files, use --at {taken[2]}' in backup.said
+        assert f'all its files with --at {taken[0]}' in backup.said and f'what it lacks, use --at {taken[2]}' in backup.said
         assert_untouched(site)
     assert results(backup.run('restore', 't0', '--at', 'newest', '--dry-run')) == ['would restore']
     assert results(backup.run('restore', '--at', taken[2], status=1)) == ['restored'] * 5 + ['lacks records']
@@ -115,6 +115,21 @@ def test_a_snapshot_that_lacks_its_users_is_refused_too(cluster, tmp_path):
     assert_untouched(site)
     backup.run('restore', '--at', taken[1], '--dry-run', status=1)
     assert results(backup.run('restore', '--at', taken[1], status=1)) == ['restored'] and '_access' in backup.said
+
+
+def test_so_is_one_with_a_damaged_manifest(cluster, tmp_path):
+    site = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+    backup = Backup(site, tmp_path / 'backup')
+    for topic in 'ab':
+        filled(site, topic, b'v')
+    taken = [backup.run('create')[0]['snapshot'] for _ in range(2)]
+    newest = max(backup.location.glob('_snapshots/*'))
+    newest.write_text(newest.read_text().replace('"end":1', '"end":2', 1))
+    site.admin('topics', 'delete', 'a', 'b')
+    backup.run('restore', '--at', 'newest', status=1)
+    assert f'all its files with --at {taken[0]}' in backup.said
+    assert_untouched(site)
+    assert results(backup.run('restore', '--at', taken[1], status=1)) == ['unreadable', 'restored']
 
 
 # ---- room

@@ -58,7 +58,10 @@ static int restore_topic(struct restore *r, const char *name, const struct serie
         (void)admin_refused(r->a, "%s: %s. Restore this topic from another snapshot", name, s->damage);
     restore_add_row(r, s, NULL, "unreadable");
     r->lacks_data = true;
-    return ADMIN_OK;
+    if (r->gaps == RESTORE_GAPS_ACCEPTED)
+        return ADMIN_OK;
+    r->gaps = RESTORE_GAPS_FOUND;
+    return ADMIN_REFUSED;
 }
 
 static int run_pass(const struct plan *p, enum restore_pass pass)
@@ -166,7 +169,7 @@ static void advise_on_gaps(const struct plan *p)
         (void)admin_refused(a, "take the last snapshot that has all its files with --at %s", other.text);
     (void)admin_refused(a,
                         "if the location is still being copied, wait for that. To restore this snapshot "
-                        "without the missing files, use --at %s",
+                        "without what it lacks, use --at %s",
                         snapshot_label(&p->snapshot.name).text);
 }
 
