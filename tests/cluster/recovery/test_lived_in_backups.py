@@ -1,0 +1,81 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The guide's ways back from a backup, the object store or copied directories, on the lived-in cluster."""
+import shutil
+
+import pytest
+from backups import Backup
+from lived_in import PARTITIONS, PLAIN, READERS, TIERED, short
+
+pytestmark = pytest.mark.slow
+
+
+def test_a_new_cluster_takes_the_place_of_one_that_was_backed_up_beside_its_trims(life, tmp_path):
+    backup = Backup(life.east, tmp_path / 'backup')
+    backup.run('create')
+    life.live()
+    with life.trimming():
+        backup.run('create')
+    backup.run('expire', '--keep-last', '1')
+    assert [(row['state'], row['intact']) for row in backup.run('verify')] == [('whole', True)]
+    life.east.kill()
+    life.west.kill()
+    backup.site = life.new_place()
+    backup.run('restore', '--at', 'newest', '--dry-run')
+    assert {row['result'] for row in backup.run('restore', '--at', 'newest', timeout=300)} == {'restored'}
+    assert 'warning' not in backup.said
+    life.site.admin('cleanup', 'resume', '--yes')
+    life.check()
+
+
+def test_deleted_topics_come_back_by_name_beside_what_is_kept_of_them(life, tmp_path):
+    backup = Backup(life.east, tmp_path / 'backup')
+    backup.run('create')
+    life.east.admin('topics', 'delete', *READERS, '--yes')
+    backup.run('restore', *READERS, '--at', 'newest', timeout=300)
+    life.east.admin('cleanup', 'resume', '--yes')
+    life.check()
+
+
+def test_a_backup_of_the_lagging_standby_fails_and_says_that_it_may_tear_transactions(life, tmp_path):
+    life.west.admin('mirror', 'alter', 'dr', '--throttle', '100KB')
+    life.west.admin('mirror', 'resume', 'dr')
+    backup = Backup(life.west, tmp_path / 'backup')
+    backup.run('create', status=1)
+    assert 'transaction' in backup.said and [row['state'] for row in backup.run('list')] != ['whole']
+
+
+def test_the_store_alone_gives_the_tiered_topic_up_to_the_offset_that_it_names(life):
+    life.east.kill()
+    life.west.kill()
+    site = life.new_place(life.east.store)
+    end = int(site.admin('tier', 'restore', TIERED, '--yes').stdout.splitlines()[-1].split()[2])
+    markers = 2  # of the switchovers
+    got = [short(value) for value in site.values(TIERED)]
+    assert got == life.work.written[TIERED][:len(got)] and end - markers <= len(got) <= end == site.offset(TIERED)
+    assert len(got) >= len(life.copied.written[TIERED]) - 16  # all but what the disk had room for
+
+
+def test_copied_directories_are_put_back_and_the_history_names_the_later_records(life, tmp_path):
+    east, names = life.east, [f'{PLAIN}-{index}' for index in range(PARTITIONS[PLAIN])]
+    east[12].stop()
+    for name in names:
+        shutil.copytree(east.disk(east[12]) / name, tmp_path / name)
+    east[12].start()
+    east.wait_in_sync()
+    first, saved = east.offset(PLAIN), list(life.work.written[PLAIN])
+    life.write(PLAIN, 5)
+    for node in east.nodes:
+        node.stop()
+    for folder in (east.disk(node) / name for node in east.nodes for name in names):
+        shutil.rmtree(folder)
+        shutil.copytree(tmp_path / folder.name, folder)
+        shutil.copy(folder / 'partition.metadata', folder / 'restored')
+    for node in east.nodes:
+        node.start()
+    life.work.written[PLAIN] = saved
+    assert len(east.values(PLAIN)) == len(saved)
+    entry = east.entry('restored from a copy', 'lost')
+    assert f'{first} to {first + 4}' in east.admin('history', entry).stdout
+    east.admin('accept', entry, '--yes')
+    east.wait_in_sync()
+    life.check()
