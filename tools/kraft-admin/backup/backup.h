@@ -26,6 +26,9 @@ int backup_open_location(struct admin *a, struct object_store **out);
 // none is an error. Free the names in any case.
 int backup_find_snapshots(struct admin *a, struct object_store *store, const json_t *topics,
                           struct snapshot_list *out);
+// Opens the one that --at chooses. *out starts zeroed, and must be closed in any case.
+int backup_open_snapshot(struct admin *a, struct object_store *store, const json_t *topics,
+                         struct snapshot *out);
 void backup_random(void *bytes, size_t len);
 
 // ---- messages.c

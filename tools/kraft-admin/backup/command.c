@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "core/base/assert.h"
+#include "core/base/mem.h"
 #include "core/base/time_text.h"
 #include "core/config/key.h"
 #include "net/s3/s3_store.h"
@@ -113,8 +114,9 @@ int backup_open_location(struct admin *a, struct object_store **out)
 enum fit { FITS_NOT, FITS_PARTLY, FITS };
 
 // One that is unreadable or incomplete is not passed over for that: its restore fails, and says why.
+// One that fits stays open in `kept`, which may be NULL.
 static enum fit fit_of(struct admin *a, struct object_store *store, const struct snapshot_name *name,
-                       const json_t *topics)
+                       const json_t *topics, struct snapshot *kept)
 {
     struct snapshot s;
     enum fit fit = FITS;
@@ -126,19 +128,22 @@ static enum fit fit_of(struct admin *a, struct object_store *store, const struct
         fit = FITS_NOT;
     else if (json_array_size(topics) == 0 && snapshot_is_limited(&s))
         fit = FITS_PARTLY;
-    snapshot_close(&s);
+    if (err == 0 && fit == FITS && kept)
+        *kept = s;
+    else
+        snapshot_close(&s);
     return fit;
 }
 
 // The first of those that fit best.
 static const struct snapshot_name *choose_snapshot(struct admin *a, struct object_store *store,
                                                    const json_t *topics, const struct snapshot_name *names,
-                                                   size_t count)
+                                                   size_t count, struct snapshot *kept)
 {
     const struct snapshot_name *chosen = names;
     enum fit best = FITS_NOT;
     for (size_t i = 0; i < count && best != FITS; i++) {
-        enum fit fit = fit_of(a, store, &names[i], topics);
+        enum fit fit = fit_of(a, store, &names[i], topics, kept);
         chosen = fit > best ? &names[i] : chosen;
         best = fit > best ? fit : best;
     }
@@ -156,8 +161,8 @@ static int compare_times(const void *a, const void *b)
     return (x->taken < y->taken) - (x->taken > y->taken);
 }
 
-int backup_find_snapshots(struct admin *a, struct object_store *store, const json_t *topics,
-                          struct snapshot_list *out)
+static int find_snapshots(struct admin *a, struct object_store *store, const json_t *topics,
+                          struct snapshot_list *out, struct snapshot *kept)
 {
     const char *at = args_value(&a->args, "at");
     time_ms limit = INT64_MAX;
@@ -180,10 +185,27 @@ int backup_find_snapshots(struct admin *a, struct object_store *store, const jso
         return admin_refused(a, "no snapshot is as old as %s; the first is %s", at,
                              snapshot_label(&out->names[out->count - 1]).text);
     if (best->taken != limit)
-        best = choose_snapshot(a, store, topics, best, (size_t)(end - best));
+        best = choose_snapshot(a, store, topics, best, (size_t)(end - best), kept);
     out->names[0] = *best;
     out->count = 1;
     return ADMIN_OK;
+}
+
+int backup_find_snapshots(struct admin *a, struct object_store *store, const json_t *topics,
+                          struct snapshot_list *out)
+{
+    return find_snapshots(a, store, topics, out, NULL);
+}
+
+int backup_open_snapshot(struct admin *a, struct object_store *store, const json_t *topics,
+                         struct snapshot *out)
+{
+    struct snapshot_list chosen = {0};
+    int status = find_snapshots(a, store, topics, &chosen, out);
+    if (status == ADMIN_OK && !out->head)
+        status = backup_status(a, snapshot_open(out, store, chosen.names, &a->err));
+    mem_free(chosen.names);
+    return status;
 }
 
 #define LOCATION_OPTION                                                                                      \
@@ -258,7 +280,8 @@ const struct admin_verb backup_verbs[] = {
       .details = "With --at, it restores that snapshot, and pauses retention until 'kraft-admin cleanup "
                  "resume'. Users, ACLs and quotas come with it unless topics are named. Without --at, it "
                  "restores all records that the location has, also deleted ones. A topic is read-only until "
-                 "it is complete. If the command is interrupted, run it again.",
+                 "it is complete. If the command is interrupted, run it again. It first checks that the "
+                 "files are there and fit on the disks, also in a dry run.",
       .example =
           "kraft-admin backup restore /backup --at newest\n"
           "kraft-admin backup restore /backup orders --at 2h --as orders-old --config retention.ms=-1"},

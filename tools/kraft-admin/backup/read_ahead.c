@@ -119,6 +119,23 @@ static size_t position_of(const struct read_ahead *r, const struct series *s)
     return position;
 }
 
+static void fill(struct read_ahead *r)
+{
+    for (const struct series_file *next; r->count < r->count_max && (next = find_next(r));) {
+        if (r->count > 0 && r->bytes + next->bytes > BYTES_MAX)
+            break;
+        start(r, next);
+    }
+}
+
+void read_ahead_begin(struct read_ahead *r, const struct series *s)
+{
+    if (r->count > 0)
+        return;
+    r->next = (struct place){.position = position_of(r, s), .series = s};
+    fill(r);
+}
+
 bool read_ahead_seek(struct read_ahead *r, const struct series *s, partition_id index,
                      const struct series_file *file)
 {
@@ -126,11 +143,7 @@ bool read_ahead_seek(struct read_ahead *r, const struct series *s, partition_id 
         drop_first(r);
     if (r->count == 0)
         r->next = (struct place){position_of(r, s), s, index, (size_t)(file - s->partitions[index].files)};
-    for (const struct series_file *next; r->count < r->count_max && (next = find_next(r));) {
-        if (r->count > 0 && r->bytes + next->bytes > BYTES_MAX)
-            break;
-        start(r, next);
-    }
+    fill(r);
     struct slot *present = &r->ring[r->first];
     return !transfer_is_running(&present->transfer) && outcome_of(present) == 0;
 }

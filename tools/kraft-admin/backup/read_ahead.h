@@ -11,10 +11,12 @@
 struct read_ahead;
 
 // `order` has the series in the order in which their files will probably be needed, and may have NULLs. It
-// and the series must outlast the result. Nothing is read before the first file is sought.
+// and the series must outlast the result. Nothing is read before the first call of those below.
 struct read_ahead *read_ahead_open(struct object_store *store, struct series *const *order, size_t count);
 void read_ahead_close(struct read_ahead *r); // waits for the store; NULL is allowed
 
+// Begins with the first file of a series, unless it has begun.
+void read_ahead_begin(struct read_ahead *r, const struct series *s);
 // Makes a file of any series the present one, and drops those in front of it. True: it has arrived intact.
 bool read_ahead_seek(struct read_ahead *r, const struct series *s, partition_id index,
                      const struct series_file *file);

@@ -9,17 +9,6 @@
 #include "tools/kraft-admin/topics/topics.h"
 
 #define OTHER_WAYS "Choose a snapshot with --at, or the backup of Kraft 0.5 with --skip-snapshots"
-#define LISTED_APART_MAX 4 // topics; each costs a request, and a listing of the location one for 1,000 files
-
-// A user may have no right to list more than the topics' folders.
-static void list_location(struct restore *r)
-{
-    r->listing = json_object();
-    if (location_list(r->store, "", STORE_ALL, r->listing, NULL) == 0)
-        return;
-    json_decref(r->listing);
-    r->listing = NULL;
-}
 
 int restore_begin(struct restore *r, struct series *const *order, size_t count)
 {
@@ -27,8 +16,6 @@ int restore_begin(struct restore *r, struct series *const *order, size_t count)
     status = status != ADMIN_OK ? status : restore_tier_find(r->a, &r->has_tier);
     if (status != ADMIN_OK)
         return status;
-    if (count > LISTED_APART_MAX)
-        list_location(r);
     r->room = restore_room_measure(r->a);
     r->reads = read_ahead_open(r->store, order, count);
     return ADMIN_OK;
@@ -38,13 +25,7 @@ void restore_end(struct restore *r)
 {
     read_ahead_close(r->reads);
     restore_room_free(r->room);
-    json_decref(r->listing);
-}
-
-int restore_check_files(const struct restore *r, const struct series *s)
-{
-    return r->listing ? series_find_files(s, r->listing, &r->a->err)
-                      : series_check_files(r->store, s, &r->a->err);
+    restore_files_free(r->files);
 }
 
 static int restore_chosen(struct restore *r, const struct series *s)
@@ -122,6 +103,8 @@ static int restore_archive(struct restore *r, json_t *names)
     }
     struct series **lists = mem_calloc(json_array_size(names) + 1, sizeof(struct series *));
     status = status != ADMIN_OK ? status : archive_read(&archive, names, ARCHIVE_ALL, lists);
+    if (status == ADMIN_OK)
+        r->files = restore_files_list(r->store, names);
     status = status != ADMIN_OK ? status : restore_begin(r, lists, json_array_size(names));
     status = status != ADMIN_OK ? status : restore_topics(r, names, lists);
     restore_end(r);

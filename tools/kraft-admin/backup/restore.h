@@ -5,6 +5,7 @@
 
 #include "tools/kraft-admin/backup/backup.h"
 #include "tools/kraft-admin/backup/read_ahead.h"
+#include "tools/kraft-admin/backup/restore_files.h"
 #include "tools/kraft-admin/backup/restore_room.h"
 
 enum restore_pass {
@@ -23,7 +24,7 @@ enum restore_gaps {
 struct restore {
     struct admin *a;
     struct object_store *store;
-    json_t *listing; // the size of each key in the location; NULL: each topic's folder is listed by itself
+    struct restore_files *files;
     struct read_ahead *reads;
     struct restore_room *room;
     bool has_tier; // the cluster has an object store for tiered topics
@@ -38,11 +39,9 @@ struct restore {
 };
 
 // ---- restore.c
-// Connects, and looks at the cluster and the location. `order` is as for read_ahead_open.
+// Connects, and looks at the cluster. `order` is as for read_ahead_open.
 int restore_begin(struct restore *r, struct series *const *order, size_t count);
 void restore_end(struct restore *r); // in any case, before the series are freed
-int restore_check_files(const struct restore *r,
-                        const struct series *s); // as series_check_files, with a->err
 
 // ---- restore_tier.c: the cluster's tiered storage
 int restore_tier_find(struct admin *a, bool *found);

@@ -111,7 +111,7 @@ static bool has_files(const struct plan *p, struct snapshot *s)
         has = snapshot_read_topic(s, names_at(names, i), &series, &a->err) == 0 && series && !series->damage;
         if (has)
             series_narrow(series);
-        has = has && restore_check_files(p->r, series) == 0;
+        has = has && restore_files_check(p->r->files, series, &a->err) == 0;
         series_free(series);
     }
     json_decref(access);
@@ -256,6 +256,7 @@ static int restore_read(struct plan *p)
 static int restore_opened(struct plan *p)
 {
     struct restore *r = p->r;
+    r->files = restore_files_list(r->store, p->names);
     if (p->is_whole)
         backup_add_keys(p->names, p->snapshot.topics);
     if (strcmp(args_value(&r->a->args, "at"), snapshot_label(&p->snapshot.name).text) == 0)
@@ -275,13 +276,9 @@ static int restore_opened(struct plan *p)
 
 int restore_snapshot(struct restore *r, json_t *names)
 {
-    struct snapshot_list chosen = {0};
     struct plan p = {.r = r, .names = names, .is_whole = json_array_size(names) == 0};
-    int status = backup_find_snapshots(r->a, r->store, names, &chosen);
-    if (status == ADMIN_OK)
-        status = backup_status(r->a, snapshot_open(&p.snapshot, r->store, chosen.names, &r->a->err));
+    int status = backup_open_snapshot(r->a, r->store, names, &p.snapshot);
     status = status != ADMIN_OK ? status : restore_opened(&p);
     snapshot_close(&p.snapshot);
-    mem_free(chosen.names);
     return status;
 }

@@ -367,7 +367,7 @@ static int check_own_room(const struct job *j, json_t *effective)
 static int check_snapshot_files(const struct job *j)
 {
     struct restore *r = j->r;
-    int err = restore_check_files(r, j->run.series);
+    int err = restore_files_check(r->files, j->run.series, &j->a->err);
     if (err == 0)
         return ADMIN_OK;
     int status = admin_refused(j->a, "%s: %s", j->run.series->topic, j->a->err.text);
@@ -388,6 +388,8 @@ static int check_for_snapshot(struct job *j, json_t *effective)
     if (j->r->pass != RESTORE_SNAPSHOT_CHECK)
         return ADMIN_OK;
     j->r->has_retention |= has_retention(j);
+    if (j->phase == BACKUP_RESTORE_NONE && !args_flag(&a->args, "dry-run")) // while the listing runs
+        read_ahead_begin(j->run.reads, j->run.series);
     claim_room(j, effective);
     int status = check_snapshot_files(j);
     if (status == ADMIN_OK && json_object_size(j->configs) > validated) // they may contradict --config
@@ -407,7 +409,7 @@ static int check(struct job *j)
         status = check_finished(j);
     } else if (status == ADMIN_OK && j->run.is_snapshot) {
         status = check_for_snapshot(j, effective);
-    } else if (status == ADMIN_OK && restore_check_files(j->r, j->run.series) != 0) {
+    } else if (status == ADMIN_OK && restore_files_check(j->r->files, j->run.series, &a->err) != 0) {
         status = admin_refused(a, "%s: %s", j->run.series->topic, a->err.text);
     } else if (status == ADMIN_OK) {
         int by_retention = check_retention(j, effective);
