@@ -19,9 +19,9 @@ typedef struct kp_describe_log_dirs_response_describe_log_dirs_result log_dir;
 
 // A file system, on which one or more of a broker's log directories lie.
 struct disk {
-    int32_t broker; // an index below `brokers_count`
-    int64_t bytes;  // that a restore may take
-    json_t *held;   // the bytes of each topic that it has
+    int32_t broker;     // an index below `brokers_count`
+    int64_t size, free; // both 0 if it takes no replicas
+    json_t *held;       // the bytes of each topic that it has
 };
 
 struct claim {
@@ -64,11 +64,11 @@ static void add_held(struct arena *arena, struct disk *disk, const log_dir *dir)
     }
 }
 
-// What is kept for an undo gives way. A follower may fill its disk a little further than a leader.
-static int64_t room_of(const log_dir *dir)
+// What is kept for an undo gives way.
+static void take_space(struct disk *disk, const log_dir *dir)
 {
-    return bounded(dir->usable_bytes) + bounded(kp_tag_get_kept_bytes(&dir->unknown_tags).evictable) -
-           mirror_bytes_left_free((uint64_t)bounded(dir->total_bytes), true);
+    disk->size = bounded(dir->total_bytes);
+    disk->free = bounded(dir->usable_bytes) + bounded(kp_tag_get_kept_bytes(&dir->unknown_tags).evictable);
 }
 
 // False: a directory does not know its space.
@@ -89,7 +89,7 @@ static bool add_broker(struct restore_room *room, const struct inventory_broker 
             return false;
         add_held(&room->a->arena, disk, dir);
         if (b->info.accepts_replicas && !dir->is_cordoned)
-            disk->bytes = room_of(dir);
+            take_space(disk, dir);
     }
     return count > 0;
 }
@@ -218,8 +218,11 @@ static struct figures figures_of(const struct restore_room *room)
     size_t count = (size_t)room->brokers_count;
     struct figures f = {arena_zalloc(&room->a->arena, count * sizeof *f.total),
                         arena_zalloc(&room->a->arena, count * sizeof *f.largest)};
+    bool has_followers = false; // they may fill a disk a little further than a leader
+    for (size_t i = 0; i < room->claims_count; i++)
+        has_followers |= room->claims[i].factor > 1;
     for (const struct disk *disk = room->disks; disk < room->disks + room->disks_count; disk++) {
-        int64_t bytes = disk->bytes;
+        int64_t bytes = disk->free - mirror_bytes_left_free((uint64_t)disk->size, has_followers);
         for (void *it = json_object_iter(disk->held); it; it = json_object_iter_next(disk->held, it))
             if (json_object_get(room->yielding, json_object_iter_key(it)))
                 bytes = lower(bytes + json_integer_value(json_object_iter_value(it)), DISK_BYTES_MAX);
