@@ -24,7 +24,7 @@ import sites
 import txn_wire
 from sites import Site, until
 
-DISK_BYTES = 32 << 20
+DISK_BYTES = 64 << 20  # with less than 32 MiB free, a broker keeps nothing for an undo
 EVENT_BYTES = 250_000
 SCRAM, MIRROR = 'SCRAM-SHA-512', 'dr'
 TIERED, COMPACTED, TRANSACTIONAL, TRIMMED, QUEUE, PLAIN = 'events', 'prices', 'payments', 'counts-repartition', 'jobs', 'orders'
@@ -257,7 +257,7 @@ class LivedIn:
             copies = (site.disk(node) / f'{TIERED}-0' for site in (self.east, self.west) for node in site.nodes)
             return all(bytes_in(folder) < 4 << 20 for folder in copies)
         while len(self.work.written[TIERED]) * EVENT_BYTES <= DISK_BYTES:
-            self.write(TIERED, 25)
+            self.write(TIERED, 65)
             until('the copy', lambda: self.west.offset(TIERED) == self.east.offset(TIERED))
             until('the uploads', is_uploaded)
 
