@@ -15,7 +15,7 @@ def test_deleted_topics_come_back_and_the_tiered_one_is_refused_by_name(life):
     for topic in kept:
         east.admin('undo', east.entry(f'{topic} was deleted'), '--yes')
     life.check()
-    assert 'tiered' in east.admin('topics', 'delete', TIERED, '--dry-run').stdout
+    assert 'tiered' in east.admin('topics', 'delete', TIERED, '--dry-run').stderr
     east.admin('topics', 'delete', TIERED, '--yes')
     refused = east.admin('undo', east.entry(f'{TIERED} was deleted'), '--yes', check=False)
     assert refused.returncode == 1 and 'tiered' in refused.stderr
@@ -50,6 +50,8 @@ def test_reset_groups_get_their_positions_back_and_a_share_group_those_that_were
 
 
 def test_undo_since_names_the_mistake_that_it_skips_among_routine_trims(life):
+    for _ in range(2):  # more than three trims are routine
+        life.live()
     east, wanted = life.east, life.work.unfinished(TRIMMED)
     since = int(time.time()) + 1
     until('that second', lambda: time.time() > since)

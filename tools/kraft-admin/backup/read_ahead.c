@@ -1,12 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-// A ring of gets, and the place in the series at which it goes on.
+// A ring of gets, and a thread that keeps it full while the caller waits for the cluster.
+//
+//   first          first + arrived         first + count
+//     |-- the caller's --|-- being got, the thread's --|
 #include "tools/kraft-admin/backup/read_ahead.h"
 
+#include <pthread.h>
 #include <sys/resource.h>
 
 #include "core/base/mem.h"
 
 #define BYTES_MAX (TRANSFERS * TRANSFER_BYTES) // unless one file is larger
+#define FILES_MAX 2048                         // being got, or waiting for their turn
 #define GETS_MAX 256                           // at 100 ms each, half the rate that S3 grants a prefix
 #define DESCRIPTORS_PER_GET 4                  // its connection, libcurl's own, and one left to the brokers
 
@@ -20,66 +25,37 @@ struct place {
 struct slot {
     const struct series_file *file;
     struct transfer transfer;
-    int err; // of the transfer, which tells it only once
+    int err; // once it has arrived
 };
 
 struct read_ahead {
     struct object_store *store;
     struct series *const *order;
     size_t order_count;
+    size_t gets_max;
+    pthread_t thread;
+    bool has_thread;      // or the caller takes its steps
+    pthread_mutex_t lock; // guards what follows
+    pthread_cond_t changed;
+    enum { AHEAD_WAITING, AHEAD_READING, AHEAD_CLOSING } state;
     struct place next; // to get
-    struct slot ring[GETS_MAX];
-    size_t first, count, count_max;
+    struct slot ring[FILES_MAX];
+    size_t first, arrived, count;
     size_t bytes;          // of the files in the ring
     struct transfer spare; // only its buffer, which saves a large file the page faults of a new one
 };
-
-struct read_ahead *read_ahead_open(struct object_store *store, struct series *const *order, size_t count)
-{
-    struct read_ahead *r = mem_zalloc(sizeof *r);
-    struct rlimit descriptors;
-    r->store = store;
-    r->order = order;
-    r->order_count = count;
-    r->count_max = GETS_MAX;
-    if (getrlimit(RLIMIT_NOFILE, &descriptors) == 0 && descriptors.rlim_cur / DESCRIPTORS_PER_GET < GETS_MAX)
-        r->count_max = descriptors.rlim_cur / DESCRIPTORS_PER_GET + 1;
-    return r;
-}
 
 static bool is_large(size_t bytes)
 {
     return bytes > TRANSFER_BYTES / 2;
 }
 
-static int outcome_of(struct slot *slot)
+static struct slot *slot_at(struct read_ahead *r, size_t place)
 {
-    slot->err = slot->err != 0 ? slot->err : transfer_wait(&slot->transfer, NULL);
-    return slot->err;
+    return &r->ring[(r->first + place) % FILES_MAX];
 }
 
-static void drop_first(struct read_ahead *r)
-{
-    struct slot *slot = &r->ring[r->first];
-    (void)outcome_of(slot);
-    if (is_large(slot->file->bytes) && !r->spare.data)
-        r->spare = (struct transfer){.data = slot->transfer.data, .room = slot->transfer.room};
-    else
-        transfer_fini(&slot->transfer);
-    r->bytes -= slot->file->bytes;
-    r->first = (r->first + 1) % GETS_MAX;
-    r->count--;
-}
-
-void read_ahead_close(struct read_ahead *r)
-{
-    if (!r)
-        return;
-    while (r->count > 0)
-        drop_first(r);
-    transfer_fini(&r->spare);
-    mem_free(r);
-}
+// ---- the thread
 
 // Moves on to the next file, unless the place is at one. NULL: there is none.
 static const struct series_file *find_next(struct read_ahead *r)
@@ -97,7 +73,7 @@ static const struct series_file *find_next(struct read_ahead *r)
 
 static void start(struct read_ahead *r, const struct series_file *file)
 {
-    struct slot *slot = &r->ring[(r->first + r->count++) % GETS_MAX];
+    struct slot *slot = slot_at(r, r->count++);
     *slot = (struct slot){.file = file};
     if (is_large(file->bytes)) {
         slot->transfer = r->spare;
@@ -111,48 +87,147 @@ static void start(struct read_ahead *r, const struct series_file *file)
     r->next.file++;
 }
 
-static size_t position_of(const struct read_ahead *r, const struct series *s)
+// The file to get now, or NULL.
+static const struct series_file *find_due(struct read_ahead *r)
+{
+    bool has_slot = r->state == AHEAD_READING && r->count < FILES_MAX && r->count - r->arrived < r->gets_max;
+    const struct series_file *next = has_slot ? find_next(r) : NULL;
+    return next && (r->count == 0 || r->bytes + next->bytes <= BYTES_MAX) ? next : NULL;
+}
+
+// Starts what is due, and then waits for the oldest get without the lock. False: none is running.
+static bool step(struct read_ahead *r)
+{
+    for (const struct series_file *due; (due = find_due(r));)
+        start(r, due);
+    if (r->arrived == r->count)
+        return false;
+    struct slot *oldest = slot_at(r, r->arrived);
+    (void)pthread_mutex_unlock(&r->lock);
+    oldest->err = transfer_wait(&oldest->transfer, NULL);
+    (void)pthread_mutex_lock(&r->lock);
+    r->arrived++;
+    (void)pthread_cond_broadcast(&r->changed);
+    return true;
+}
+
+static void *run(void *data)
+{
+    struct read_ahead *r = data;
+    (void)pthread_mutex_lock(&r->lock);
+    while (r->state != AHEAD_CLOSING)
+        if (!step(r))
+            (void)pthread_cond_wait(&r->changed, &r->lock);
+    (void)pthread_mutex_unlock(&r->lock);
+    return NULL;
+}
+
+// ---- the caller
+
+struct read_ahead *read_ahead_open(struct object_store *store, struct series *const *order, size_t count)
+{
+    struct read_ahead *r = mem_zalloc(sizeof *r);
+    struct rlimit descriptors;
+    r->store = store;
+    r->order = order;
+    r->order_count = count;
+    r->gets_max = GETS_MAX;
+    if (getrlimit(RLIMIT_NOFILE, &descriptors) == 0 && descriptors.rlim_cur / DESCRIPTORS_PER_GET < GETS_MAX)
+        r->gets_max = descriptors.rlim_cur / DESCRIPTORS_PER_GET + 1;
+    (void)pthread_mutex_init(&r->lock, NULL);
+    (void)pthread_cond_init(&r->changed, NULL);
+    r->has_thread = pthread_create(&r->thread, NULL, run, r) == 0;
+    return r;
+}
+
+// The ring must have a file, or one must be due.
+static struct slot *await_first(struct read_ahead *r)
+{
+    while (r->arrived == 0) {
+        (void)pthread_cond_broadcast(&r->changed);
+        if (r->has_thread)
+            (void)pthread_cond_wait(&r->changed, &r->lock);
+        else
+            (void)step(r);
+    }
+    return slot_at(r, 0);
+}
+
+static void drop_first(struct read_ahead *r)
+{
+    struct slot *slot = await_first(r);
+    if (is_large(slot->file->bytes) && !r->spare.data)
+        r->spare = (struct transfer){.data = slot->transfer.data, .room = slot->transfer.room};
+    else
+        transfer_fini(&slot->transfer);
+    r->bytes -= slot->file->bytes;
+    r->first = (r->first + 1) % FILES_MAX;
+    r->arrived--;
+    r->count--;
+}
+
+static void unlock_and_wake(struct read_ahead *r)
+{
+    (void)pthread_cond_broadcast(&r->changed);
+    (void)pthread_mutex_unlock(&r->lock);
+}
+
+void read_ahead_close(struct read_ahead *r)
+{
+    if (!r)
+        return;
+    (void)pthread_mutex_lock(&r->lock);
+    r->state = AHEAD_CLOSING;
+    unlock_and_wake(r);
+    if (r->has_thread)
+        (void)pthread_join(r->thread, NULL);
+    for (size_t i = 0; i < r->count; i++)
+        transfer_fini(&slot_at(r, i)->transfer);
+    transfer_fini(&r->spare);
+    (void)pthread_cond_destroy(&r->changed);
+    (void)pthread_mutex_destroy(&r->lock);
+    mem_free(r);
+}
+
+static void go_to(struct read_ahead *r, const struct series *s, partition_id index, size_t file)
 {
     size_t position = 0;
     while (position < r->order_count && r->order[position] != s)
         position++;
-    return position;
-}
-
-static void fill(struct read_ahead *r)
-{
-    for (const struct series_file *next; r->count < r->count_max && (next = find_next(r));) {
-        if (r->count > 0 && r->bytes + next->bytes > BYTES_MAX)
-            break;
-        start(r, next);
-    }
+    r->next = (struct place){position, s, index, file};
+    r->state = AHEAD_READING;
 }
 
 void read_ahead_begin(struct read_ahead *r, const struct series *s)
 {
-    if (r->count > 0)
-        return;
-    r->next = (struct place){.position = position_of(r, s), .series = s};
-    fill(r);
+    (void)pthread_mutex_lock(&r->lock);
+    if (r->state == AHEAD_WAITING)
+        go_to(r, s, 0, 0);
+    unlock_and_wake(r);
 }
 
 bool read_ahead_seek(struct read_ahead *r, const struct series *s, partition_id index,
                      const struct series_file *file)
 {
-    while (r->count > 0 && r->ring[r->first].file != file)
+    size_t in_front = 0;
+    (void)pthread_mutex_lock(&r->lock);
+    while (in_front < r->count && slot_at(r, in_front)->file != file)
+        in_front++;
+    if (in_front == r->count)
+        go_to(r, s, index, (size_t)(file - s->partitions[index].files));
+    while (in_front-- > 0)
         drop_first(r);
-    if (r->count == 0)
-        r->next = (struct place){position_of(r, s), s, index, (size_t)(file - s->partitions[index].files)};
-    fill(r);
-    struct slot *present = &r->ring[r->first];
-    return !transfer_is_running(&present->transfer) && outcome_of(present) == 0;
+    bool has_arrived = r->arrived > 0 && slot_at(r, 0)->err == 0;
+    unlock_and_wake(r);
+    return has_arrived;
 }
 
 int read_ahead_wait(struct read_ahead *r, uint8_t **bytes, size_t *len, struct errmsg *why)
 {
-    struct slot *present = &r->ring[r->first];
-    int err = outcome_of(present);
+    (void)pthread_mutex_lock(&r->lock);
+    struct slot *present = await_first(r);
+    (void)pthread_mutex_unlock(&r->lock);
     *bytes = present->transfer.data;
     *len = present->transfer.len;
-    return err == 0 ? 0 : err_set(why, err, "%s", present->transfer.why.text);
+    return present->err == 0 ? 0 : err_set(why, present->err, "%s", present->transfer.why.text);
 }

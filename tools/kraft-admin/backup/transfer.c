@@ -58,12 +58,6 @@ void transfer_reserve(struct transfer *t, size_t bytes)
     t->data = mem_realloc(t->data, t->room);
 }
 
-bool transfer_is_running(struct transfer *t)
-{
-    t->has_thread = t->has_thread && pthread_tryjoin_np(t->thread, NULL) != 0;
-    return t->has_thread;
-}
-
 int transfer_wait(struct transfer *t, struct errmsg *why)
 {
     if (t->has_thread)

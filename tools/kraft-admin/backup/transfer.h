@@ -31,7 +31,6 @@ void transfer_start_put(struct transfer *t, struct object_store *store, struct l
 // It fails with ERR_CORRUPT unless the bytes have the file's checksum.
 void transfer_start_get(struct transfer *t, struct object_store *store, struct location_key key,
                         struct series_file file);
-bool transfer_is_running(struct transfer *t);              // so that transfer_wait would block
 int transfer_wait(struct transfer *t, struct errmsg *why); // its outcome, once; 0 if none was started
 void transfer_fini(struct transfer *t);                    // waits too
 
