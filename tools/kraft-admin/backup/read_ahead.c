@@ -95,11 +95,16 @@ static const struct series_file *find_due(struct read_ahead *r)
     return next && (r->count == 0 || r->bytes + next->bytes <= BYTES_MAX) ? next : NULL;
 }
 
-// Starts what is due, and then waits for the oldest get without the lock. False: none is running.
-static bool step(struct read_ahead *r)
+static void start_due(struct read_ahead *r)
 {
     for (const struct series_file *due; (due = find_due(r));)
         start(r, due);
+}
+
+// Starts what is due, and then waits for the oldest get without the lock. False: none is running.
+static bool step(struct read_ahead *r)
+{
+    start_due(r);
     if (r->arrived == r->count)
         return false;
     struct slot *oldest = slot_at(r, r->arrived);
@@ -217,6 +222,7 @@ bool read_ahead_seek(struct read_ahead *r, const struct series *s, partition_id 
         go_to(r, s, index, (size_t)(file - s->partitions[index].files));
     while (in_front-- > 0)
         drop_first(r);
+    start_due(r); // the thread may be waiting for a slow get
     bool has_arrived = r->arrived > 0 && slot_at(r, 0)->err == 0;
     unlock_and_wake(r);
     return has_arrived;
