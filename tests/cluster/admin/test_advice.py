@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+import disaster
 import kraft
 import monitoring
 import replicated
@@ -33,6 +34,25 @@ def follow(brokers: replicated.Brokers, advice: str) -> None:
 def stop(brokers: replicated.Brokers, broker: int) -> None:
     brokers[broker].stop()
     kraft.wait_for("the fencing", lambda: ask(brokers, f"brokers describe {broker}")["state"] == "fenced")
+
+
+def test_the_steps_after_the_drain_of_a_combined_node_leave_no_dead_voter(cluster: kraft.Cluster) -> None:
+    brokers = disaster.start(cluster, combined=True)
+    brokers.create_topic("t", [[3, 1]])
+    advice = run(brokers, "brokers drain 3 --wait").stdout.splitlines()[-1]
+    assert hint(brokers, 3) == f"Broker 3 is drained. {advice}"
+    _, leave_quorum, rest = advice.split("'")
+    follow(brokers, leave_quorum)
+    assert "quorum" not in hint(brokers, 3)
+    stop(brokers, 3)
+    follow(brokers, rest)
+    run(brokers, "health --wait 20")
+
+
+def test_a_voter_of_a_static_quorum_is_not_simply_unregistered(cluster: kraft.Cluster) -> None:
+    brokers = disaster.start(cluster, combined=True, static=True)
+    stop(brokers, 3)
+    kraft.wait_for("the hint", lambda: "If it will not return, first make the static quorum dynamic" in (hint(brokers, 3) or ""))
 
 
 def test_a_drain_is_suggested_only_once_it_can_complete(cluster: kraft.Cluster) -> None:

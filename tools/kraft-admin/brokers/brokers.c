@@ -53,18 +53,14 @@ static const char *hint_for(struct admin *a, const struct listing *l, const stru
     if (l->last_known)
         return NULL;
     if (b->info.drained && b->replicas == 0)
-        return arena_printf(
-            &a->arena,
-            "Broker %d is drained. To remove it, %srun: kraft-admin brokers unregister --broker %d", id,
-            b->info.fenced ? "" : "stop it and ", id);
+        return arena_printf(&a->arena, "Broker %d is drained. To remove it, %s", id,
+                            move_advice_removal(a, b));
     if (b->info.fenced && b->replicas > 0)
         return arena_printf(&a->arena, "Broker %d is down%s. If it will not return, %s", id, why_fenced(a, b),
                             move_advice_drain(a, &l->inv, id));
     if (b->info.fenced)
-        return arena_printf(&a->arena,
-                            "Broker %d is down%s, and has no replicas. If it will not return, run: "
-                            "kraft-admin brokers unregister --broker %d",
-                            id, why_fenced(a, b), id);
+        return arena_printf(&a->arena, "Broker %d is down%s, and has no replicas. If it will not return, %s",
+                            id, why_fenced(a, b), move_advice_removal(a, b));
     if (slice_equal_str(b->info.demotion, "rejoined"))
         return arena_printf(&a->arena, "Broker %d is demoted from leading; 'kraft-admin health' says more",
                             id);

@@ -2,6 +2,7 @@
 // Tries a drain or a rebalance on the inventory, and words the outcome as advice.
 #include "tools/kraft-admin/moves/move_advice.h"
 
+#include "tools/kraft-admin/controllers/quorum.h"
 #include "tools/kraft-admin/moves/moves.h"
 
 #define MEASURE_MS 2000 // for each broker: one that hangs must not hold up the command for a hint
@@ -90,6 +91,37 @@ const char *move_advice_drain(struct admin *a, const struct inventory *inv, brok
     if (is_plan_running(a))
         return "let the running plan end first; 'kraft-admin rebalance --status' shows it";
     return arena_printf(&a->arena, "run: kraft-admin brokers drain --broker %d --wait", id);
+}
+
+// NULL if the quorum does not answer.
+static const quorum_state *ask_quorum_quietly(struct admin *a)
+{
+    struct kp_describe_quorum_response response;
+    const quorum_state *quorum = NULL;
+    bool muted = a->muted;
+    a->muted = true;
+    int status = quorum_ask(a, &response, &quorum);
+    a->muted = muted;
+    return status == ADMIN_OK ? quorum : NULL;
+}
+
+// A combined node that is only stopped and unregistered stays a voter, and the quorum bears one failure less.
+// It leaves the quorum first, while its own vote can still help to commit that.
+const char *move_advice_removal(struct admin *a, const struct inventory_broker *b)
+{
+    broker_id id = b->info.broker_id;
+    const char *unregister = arena_printf(&a->arena, "%srun: kraft-admin brokers unregister --broker %d",
+                                          b->info.fenced ? "" : "stop it and ", id);
+    const quorum_state *quorum = ask_quorum_quietly(a);
+    const replica_state *voter = quorum ? quorum_find_voter(quorum, id) : NULL;
+    if (!voter)
+        return unregister;
+    const char *before = "";
+    if (uuid_is_zero(voter->replica_directory_id))
+        before = "make the static quorum dynamic, which needs every voter running, and ";
+    return arena_printf(
+        &a->arena, "first %s%stake this voter out of the quorum with 'kraft-admin quorum remove %d'. Then %s",
+        before, quorum->current_voters_count == 1 ? "add another controller and " : "", id, unregister);
 }
 
 struct broker_list move_advice_rebalance(struct admin *a, const struct inventory *inv)

@@ -14,6 +14,10 @@
 // read.
 const char *move_advice_drain(struct admin *a, const struct inventory *inv, broker_id id);
 
+// How to take an empty broker out of the cluster, and its node out of the quorum. Completes a sentence such
+// as "To remove it, ...".
+const char *move_advice_removal(struct admin *a, const struct inventory_broker *b);
+
 // The brokers to which ADVICE_REBALANCE would copy replicas; none if it would be refused or could not
 // complete. `inv` has all partitions; if it is NULL, they are read.
 struct broker_list move_advice_rebalance(struct admin *a, const struct inventory *inv);

@@ -7,6 +7,7 @@
 #include "core/protocol/gen/alter_move_plan_response.h"
 #include "core/protocol/gen/describe_autopilot_request.h"
 #include "core/protocol/gen/describe_autopilot_response.h"
+#include "tools/kraft-admin/moves/move_advice.h"
 #include "tools/kraft-admin/session/dry_run.h"
 #include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/session/impact_report.h"
@@ -133,8 +134,7 @@ static int verify(struct admin *a, const struct move_goal *goal)
         printf("Broker %d holds no replicas.\n", id);
         const struct inventory_broker *b = inventory_broker(&inv, id);
         if (b && !goal->keeps_last_copy)
-            printf("To remove it, %srun: kraft-admin brokers unregister --broker %d\n",
-                   b->info.fenced ? "" : "stop it and ", id);
+            printf("To remove it, %s\n", move_advice_removal(a, b));
     }
     return status;
 }
