@@ -138,6 +138,20 @@ def test_one_alert_names_a_slow_broker_and_none_fires_for_maintenance(tmp_path):
 
 
 @needs('chromedriver')
+def test_the_console_marks_no_replica_of_a_move_as_missing(brokers, background):
+    brokers.create_topic('moved', [[1, 2]])
+    for _ in range(30):
+        brokers.produce('moved', wire.batch([b'x' * 100_000]))
+    kraft.admin(brokers.bootstrap, 'partitions', 'move', 'moved', '0', '--to', '1,3', '--throttle', '1kB')
+    with Browser(background) as page:
+        page.call('/url', url=f'http://{kraft.HOST}:{brokers[1].http_port}/')
+        until('the topic', lambda: 'moved' in page.texts('#table-topics td:first-child'))
+        page.click('#table-topics a[href*="moved"]')
+        until('the new replica', lambda: sorted(page.texts('#table-partitions .chip')) == ['1', '2', '3'])
+        assert page.texts('#table-partitions .state') == ['healthy'] and not page.texts('#table-partitions .chip.critical')
+
+
+@needs('chromedriver')
 def test_the_console_in_a_browser(brokers, background):
     pictures = Path(kraft.BUILD, 'test-logs')
     pictures.mkdir(exist_ok=True)

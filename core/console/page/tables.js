@@ -33,7 +33,8 @@ function prose(sentence, title = '') {
 const sentenceCell = sentence => prose(sentence);
 const host = address => text(address.replace(/^\//, '')); // Kafka's protocol has the slash of Java's addresses
 const link = kind => name => el('a', {class: nameClass(name), title: name, href: `#${new URLSearchParams({[kind]: name})}`}, visible(name) || '(empty)');
-const chips = (ids, {isr = ids}) => ids.length ? span('', ...ids.map(id => span(`chip ${isr.includes(id) ? 'idle' : 'critical'}`, id))) : '–';
+// In a healthy partition, a replica is out of sync only because of a move.
+const chips = (ids, {isr = ids, state}) => ids.length ? span('', ...ids.map(id => span(`chip ${isr.includes(id) || state === 'healthy' ? 'idle' : 'critical'}`, id))) : '–';
 const word = name => name.toLowerCase().replaceAll('_', ' ');
 const command = line => el('code', {class: 'command'}, line);
 const brokerLink = id => el('a', {href: hashOf({broker: id})}, String(id));

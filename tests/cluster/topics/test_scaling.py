@@ -325,3 +325,17 @@ def test_the_stock_tools_reassign_and_read_a_log_with_a_plan(cluster, tmp_path):
     segment = os.path.join(brokers.controllers[0].data, '__cluster_metadata-0', f'{0:020}.log')
     dumped = kafka.tool('DumpLogSegments', '--cluster-metadata-decoder', '--files', segment)
     assert '"resourceName":"plan.running"' in dumped and 'Error at' not in dumped
+
+
+def test_a_move_makes_no_partition_under_replicated(cluster):
+    brokers = replicated.start(cluster)
+    create_filled(brokers, [[11, 12]])
+    run(brokers, 'partitions move events 0 --to 11,13 --throttle 1kB')
+
+    def partition():
+        return ask(brokers, 'topics describe events')[0]['partitions'][0]
+    kraft.wait_for('the new replica', lambda: 13 in partition()['replicas'])
+    assert partition()['state'] == 'moving' and ask(brokers, 'topics describe --unhealthy') == []
+    kill(brokers, 12)
+    kraft.wait_for('the missing replica', lambda: partition()['state'] == 'under-replicated')
+    assert [topic['topic'] for topic in ask(brokers, 'topics describe --unhealthy')] == ['events']

@@ -1,20 +1,96 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin topics describe.
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "core/base/broker_list.h"
+#include "core/protocol/gen/list_partition_reassignments_request.h"
+#include "core/protocol/gen/list_partition_reassignments_response.h"
 #include "tools/kraft-admin/session/asking.h"
+#include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/session/names.h"
 #include "tools/kraft-admin/topics/topic_figures.h"
 #include "tools/kraft-admin/topics/topics.h"
 
+#define MOVES_MS 2000 // a cluster without an active controller must not hold up the command
+
 typedef struct kp_metadata_response_metadata_response_topic topic_metadata;
 typedef struct kp_metadata_response_metadata_response_partition partition_metadata;
 
-static bool is_unhealthy(const partition_metadata *p)
+static bool has_replica_out_of_sync(const struct kp_metadata_response *m)
 {
-    return p->leader_id < 0 || p->isr_nodes_count < p->replica_nodes_count || p->offline_replicas_count > 0;
+    for (const topic_metadata *t = m->topics; t < m->topics + m->topics_count; t++)
+        for (int32_t i = 0; i < t->partitions_count; i++)
+            if (t->partitions[i].isr_nodes_count < t->partitions[i].replica_nodes_count)
+                return true;
+    return false;
+}
+
+// A table of the partitions that are being moved, with their "adding" replicas. It is empty if the controller
+// does not tell, and every replica counts then.
+static json_t *read_moves(struct admin *a, const struct kp_metadata_response *m)
+{
+    json_t *moves = json_object();
+    if (!has_replica_out_of_sync(m))
+        return moves;
+    const struct kp_list_partition_reassignments_request q = {.timeout_ms = MOVES_MS, .topics_count = -1};
+    struct kp_list_partition_reassignments_response r;
+    bool impatient = a->impatient;
+    a->impatient = true;
+    kclient_set_timeout(a->client, a->timeout_ms < MOVES_MS ? a->timeout_ms : MOVES_MS);
+    int rc = admin_call(a, KP_API_LIST_PARTITION_REASSIGNMENTS, &q, &r);
+    kclient_set_timeout(a->client, a->timeout_ms);
+    a->impatient = impatient;
+    for (int32_t i = 0; rc == 0 && i < r.topics_count; i++) {
+        const char *topic = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(r.topics[i].name));
+        for (int32_t k = 0; k < r.topics[i].partitions_count; k++) {
+            const struct kp_list_partition_reassignments_response_ongoing_partition_reassignment *p =
+                &r.topics[i].partitions[k];
+            json_object_set_new(group_row(moves, topic, p->partition_index), "adding",
+                                admin_numbers_json(p->adding_replicas, p->adding_replicas_count));
+        }
+    }
+    return moves;
+}
+
+// How many of these replicas of a partition its move does not add.
+static int32_t count_original(struct broker_list replicas, const json_t *move)
+{
+    int32_t count = replicas.count;
+    const json_t *id;
+    for (size_t i = 0; (id = json_array_get(json_object_get(move, "adding"), i)); i++)
+        count -= broker_list_has(replicas, (broker_id)json_integer_value(id));
+    return count;
+}
+
+static const json_t *move_of(const json_t *moves, const topic_metadata *topic, const partition_metadata *p)
+{
+    char name[256]; // a topic's name has at most 249 bytes
+    (void)snprintf(name, sizeof name, SLICE_FMT, SLICE_ARG(topic->name));
+    return group_find_row(moves, name, p->partition_index);
+}
+
+// The rule of core/health/image_problems.h.
+static bool lacks_replica(const partition_metadata *p, const json_t *move)
+{
+    return p->isr_nodes_count < count_original(BROKER_LIST(p, replica_nodes), move);
+}
+
+static bool is_unhealthy(const partition_metadata *p, const json_t *move)
+{
+    return p->leader_id < 0 || lacks_replica(p, move) ||
+           count_original(BROKER_LIST(p, offline_replicas), move) > 0;
+}
+
+static const char *state_of(const partition_metadata *p, const json_t *move)
+{
+    if (p->leader_id < 0)
+        return "no leader";
+    if (lacks_replica(p, move))
+        return "under-replicated";
+    return p->isr_nodes_count < p->replica_nodes_count ? "moving" : "ok";
 }
 
 static int by_index(const void *a, const void *b)
@@ -23,36 +99,36 @@ static int by_index(const void *a, const void *b)
     return (x->partition_index > y->partition_index) - (x->partition_index < y->partition_index);
 }
 
-static json_t *partition_json(const partition_metadata *p)
+static json_t *partition_json(const partition_metadata *p, const json_t *move)
 {
-    const char *state = p->leader_id < 0                              ? "no leader"
-                        : p->isr_nodes_count < p->replica_nodes_count ? "under-replicated"
-                                                                      : "ok";
     return json_pack("{s:i, s:i, s:i, s:o, s:o, s:o, s:s}", "partition", p->partition_index, "leader",
                      p->leader_id, "leader_epoch", p->leader_epoch, "replicas",
                      admin_numbers_json(p->replica_nodes, p->replica_nodes_count), "isr",
                      admin_numbers_json(p->isr_nodes, p->isr_nodes_count), "offline",
-                     admin_numbers_json(p->offline_replicas, p->offline_replicas_count), "state", state);
+                     admin_numbers_json(p->offline_replicas, p->offline_replicas_count), "state",
+                     state_of(p, move));
 }
 
-static bool is_shown(const topic_metadata *topic, bool unhealthy_only)
+static bool is_shown(const topic_metadata *topic, const json_t *moves, bool unhealthy_only)
 {
     for (int32_t i = 0; unhealthy_only && i < topic->partitions_count; i++)
-        if (is_unhealthy(&topic->partitions[i]))
+        if (is_unhealthy(&topic->partitions[i], move_of(moves, topic, &topic->partitions[i])))
             return true;
     return !unhealthy_only;
 }
 
 static int describe_one(struct admin *a, const topic_metadata *topic, const json_t *read_ahead,
-                        const struct topic_figures *figures, bool unhealthy_only, json_t *out)
+                        const struct topic_figures *figures, const json_t *moves, bool unhealthy_only,
+                        json_t *out)
 {
     char id[UUID_TEXT_BYTES];
     json_t *partitions = json_array(), *configs = json_object();
     qsort(topic->partitions, (size_t)topic->partitions_count, sizeof(*topic->partitions), by_index);
     for (int32_t i = 0; i < topic->partitions_count; i++) {
-        if (unhealthy_only && !is_unhealthy(&topic->partitions[i]))
+        const json_t *move = move_of(moves, topic, &topic->partitions[i]);
+        if (unhealthy_only && !is_unhealthy(&topic->partitions[i], move))
             continue;
-        json_t *row = partition_json(&topic->partitions[i]);
+        json_t *row = partition_json(&topic->partitions[i], move);
         topic_figures_show(figures, topic, i, 1, row);
         json_array_append_new(partitions, row);
     }
@@ -154,10 +230,10 @@ int topics_describe(struct admin *a)
     bool all = json_array_size(names) == 0;
     if (status != ADMIN_OK && (all || m.topics_count == 0))
         return status;
-    json_t *out = json_array(), *configs = json_object();
+    json_t *out = json_array(), *configs = json_object(), *moves = read_moves(a, &m);
     int32_t shown = 0;
     for (int32_t i = 0; i < m.topics_count; i++) {
-        if (!is_shown(&m.topics[i], unhealthy_only))
+        if (!is_shown(&m.topics[i], moves, unhealthy_only))
             continue;
         json_object_setn_new(configs, (const char *)m.topics[i].name.data, m.topics[i].name.len, json_null());
         m.topics[shown++] = m.topics[i];
@@ -167,10 +243,11 @@ int topics_describe(struct admin *a)
     m.topics_count = shown;
     topic_figures_read(a, &m, &figures);
     for (int32_t i = 0; status != ADMIN_UNREACHABLE && i < shown; i++) {
-        int one = describe_one(a, &m.topics[i], configs, &figures, unhealthy_only, out);
+        int one = describe_one(a, &m.topics[i], configs, &figures, moves, unhealthy_only, out);
         status = one == ADMIN_OK ? status : one;
     }
     json_decref(configs);
+    json_decref(moves);
     topic_figures_fini(&figures);
     if (all)
         admin_sort(out, "topic");
