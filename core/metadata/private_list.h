@@ -77,4 +77,4 @@ PRIVATE(COPIED_GROUP, "copied/group/", NAME, KEPT, "CLUSTER = VERSION VALUE", "m
 PRIVATE(COPIED_ACL, "copied/acl/", NAME, KEPT, "CLUSTER = VERSION VALUE", "metadata/mirror/copied.h")
 
 PRIVATE(TIMELINE, "timeline/", NAME, KEPT,
-    "SLOT = CHANGE; KIND = COUNT; epoch = EPOCH; VOTER = PRESENCE", "controller/timeline/timeline.h")
+    "SLOT = CHANGE; KIND = COUNT; epoch = EPOCH; VOTER = PRESENCE; directory.VOTER = ID", "controller/timeline/timeline.h")

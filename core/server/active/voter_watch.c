@@ -30,6 +30,26 @@ static void note(struct look *l, node_id id, const char *deed, time_ms time)
     timeline_add_of_node(&l->draft, TIMELINE_NODE, "controller", id, deed)->time = time;
 }
 
+static struct slice directory_key(struct look *l, node_id id)
+{
+    return slice_str(arena_printf(l->c->arena, "directory.%d", id));
+}
+
+// A voter may be removed and its successor added between two looks, so only the directory shows the change.
+// The voters of a static quorum have none.
+static bool has_new_directory(struct look *l, const struct quorum_voter *voter)
+{
+    struct slice key = directory_key(l, voter->id);
+    struct uuid seen = UUID_ZERO;
+    (void)uuid_parse(private_section_get(l->c->image, SEEN, key), &seen);
+    if (uuid_is_zero(voter->directory_id) || uuid_equal(seen, voter->directory_id))
+        return false;
+    char *text = arena_alloc(l->c->arena, UUID_TEXT_BYTES);
+    uuid_format(voter->directory_id, text);
+    private_section_set(l->records, SEEN, key, slice_str(text));
+    return !uuid_is_zero(seen);
+}
+
 // It must be silent at two looks, since the clock may jump and a connection may be renewed.
 static bool look_at_voter(struct look *l, const struct quorum_member *m, bool was_silent)
 {
@@ -41,9 +61,13 @@ static bool look_at_voter(struct look *l, const struct quorum_member *m, bool wa
     bool is_silent = id != quorum_leader(l->node->quorum) &&
                      (quorum_link_to(l->node->quorum, id) == QUORUM_LINK_DOWN ||
                       l->c->wall - heard > SILENCE_MS + (int64_t)l->node->opts.config->election_timeout_ms);
+    bool is_replaced = has_new_directory(l, &m->voter);
     if (slice_is_null(seen)) {
         if (!l->is_first)
             note(l, id, "joined the quorum", l->c->wall);
+        private_section_set(l->records, SEEN, key, SLICE_LIT("up"));
+    } else if (is_replaced) {
+        note(l, id, "was replaced in the quorum by one with a new disk", l->c->wall);
         private_section_set(l->records, SEEN, key, SLICE_LIT("up"));
     } else if (!is_away && is_silent && was_silent) {
         note(l, id, "stopped answering", heard);
@@ -76,6 +100,7 @@ static void look_at_quorum(struct look *l, const struct quorum_description *q)
         if (id >= 0 && !quorum_has_voter(q, id)) {
             note(l, id, "was removed from the quorum", l->c->wall);
             private_section_set(l->records, SEEN, seen->entries[i].key, SLICE_NULL);
+            private_section_set(l->records, SEEN, directory_key(l, id), SLICE_NULL);
         }
     }
 }

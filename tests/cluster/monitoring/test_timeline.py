@@ -2,8 +2,10 @@
 """The timeline of changes, in kraft-admin history --since and in the console."""
 import json
 import re
+import shutil
 from pathlib import Path
 
+import disaster
 import guarded
 import kraft
 import monitoring
@@ -152,6 +154,20 @@ def test_it_outlives_the_active_controller_and_tells_of_its_end(cluster):
         wait_told(other, words)
     run(other, f'brokers demote {other.id}')
     wait_told(former, f'broker {other.id} was demoted for maintenance')
+
+
+def test_it_tells_of_a_replaced_voter(cluster):
+    brokers = disaster.start(cluster, brokers=1)
+    broker = brokers.nodes[0]
+    node = brokers.controllers[int(wait_told(broker, r'controller (\d) became')[1]) % 3]
+    node.kill()
+    shutil.rmtree(node.data)
+    node.format(cluster.cluster_id, '--no-initial-controllers')
+    node.start(wait=False)
+    monitoring.until('the replacement', lambda: run(broker, f'quorum replace {node.id}', check=False).returncode == 0)
+    # The controller may look at the quorum between the two steps.
+    wait_told(broker, f'controller {node.id} (was replaced in|joined) the quorum')
+    assert len([row for row in told(timeline(broker), 'node') if re.search('(replaced in|joined) the quorum', row)]) == 1
 
 
 @pytest.mark.nightly
