@@ -339,3 +339,18 @@ def test_a_move_makes_no_partition_under_replicated(cluster):
     kill(brokers, 12)
     kraft.wait_for('the missing replica', lambda: partition()['state'] == 'under-replicated')
     assert [topic['topic'] for topic in ask(brokers, 'topics describe --unhealthy')] == ['events']
+
+
+def test_the_preview_of_a_drain_counts_elections_apart_from_changes(cluster):
+    brokers = replicated.start(cluster, extra={'auto.leader.rebalance.enable': 'false'})
+    brokers.create_topic('events', [[11, 12], [12, 11]] * 4 + [[11, 13]])
+    brokers[12].stop()
+    brokers[12].start()
+    kraft.wait_for('full ISRs', lambda: column(brokers, 'in_sync') == column(brokers, 'replicas'), 30, 0.1)
+    plan = ask(brokers, 'brokers drain 13 --dry-run')
+    elections = sum(move['from'] == move['to'] for move in plan['moves'])
+    assert elections > 1 and plan['partitions'] == len(plan['moves'])
+    preview = run(brokers, 'brokers drain 13 --dry-run').stdout
+    rows = [line.split() for line in preview.splitlines() if line.startswith('events ')]
+    assert len(rows) == len(plan['moves']) - elections and all(row[2] != row[3] for row in rows)
+    assert re.search(f': {len(rows)} partitions? to change, 1 replica to copy .*, {elections} preferred leaders to elect\n', preview)

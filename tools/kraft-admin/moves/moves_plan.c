@@ -491,6 +491,16 @@ const struct planner_input *moves_try(struct admin *a, const struct inventory *i
     return arena_dup(&a->arena, &d.input, sizeof d.input);
 }
 
+// The moves that change a partition's replicas or their order. The others only elect the preferred leader.
+static json_t *changes_of(const json_t *moves)
+{
+    json_t *changes = json_array(), *move;
+    for (size_t i = 0; (move = json_array_get(moves, i)); i++)
+        if (!json_equal(json_object_get(move, "from"), json_object_get(move, "to")))
+            json_array_append(changes, move);
+    return changes;
+}
+
 void moves_print_plan(json_t *report, bool with_moves)
 {
     static const struct view nothing = {.line = "{goal}: nothing to move"};
@@ -501,7 +511,7 @@ void moves_print_plan(json_t *report, bool with_moves)
                                                   {"COPY", "{bytes/size}"}}};
     static const struct view summary = {
         .line = "{goal}: {partitions} partition{partitions#} to change, "
-                "{copies} replica{copies#} to copy ({bytes_partial?at least :}{bytes/size})",
+                "{copies} replica{copies#} to copy ({bytes_partial?at least :}{bytes/size}){elections}",
         .rows = "brokers",
         .columns = {{"BROKER", "{broker}"},
                     {"STATE", "{status}"},
@@ -512,12 +522,21 @@ void moves_print_plan(json_t *report, bool with_moves)
     static const struct view deferred = {
         .line = "One plan has no room for {deferred} more partition{deferred#}: run the "
                 "command again when this one is done."};
-    bool empty = json_array_size(json_object_get(report, "moves")) == 0;
-    if (with_moves && !empty) {
-        view_print(&moves, json_object_get(report, "moves"), stdout);
+    json_t *changes = changes_of(json_object_get(report, "moves")), *shown = json_copy(report);
+    size_t all = json_array_size(json_object_get(report, "moves")),
+           elections = all - json_array_size(changes);
+    if (with_moves && json_array_size(changes) > 0) {
+        view_print(&moves, changes, stdout);
         putchar('\n');
     }
-    view_print(empty ? &nothing : &summary, report, stdout);
+    json_object_set_new(shown, "partitions", json_integer((json_int_t)json_array_size(changes)));
+    json_object_set_new(shown, "elections",
+                        elections > 0 ? json_sprintf(", %s to elect",
+                                                     units_count((int64_t)elections, "preferred leader").text)
+                                      : json_string(""));
+    view_print(all == 0 ? &nothing : &summary, shown, stdout);
+    json_decref(shown);
+    json_decref(changes);
     if (json_integer_value(json_object_get(report, "deferred")) > 0)
         view_print(&deferred, report, stdout);
 }
