@@ -354,3 +354,12 @@ def test_the_preview_of_a_drain_counts_elections_apart_from_changes(cluster):
     rows = [line.split() for line in preview.splitlines() if line.startswith('events ')]
     assert len(rows) == len(plan['moves']) - elections and all(row[2] != row[3] for row in rows)
     assert re.search(f': {len(rows)} partitions? to change, 1 replica to copy .*, {elections} preferred leaders to elect\n', preview)
+
+
+def test_missing_replicas_are_described_without_a_controller(cluster):
+    brokers = replicated.start(cluster)
+    brokers.create_topic('events', [[11, 12]])
+    kill(brokers, 12)
+    kraft.wait_for('the missing replica', lambda: json.loads(kraft.admin(brokers[11].address, 'topics', 'describe', '--unhealthy', '-o', 'json').stdout))
+    brokers.controllers[0].kill()
+    assert 'under-replicated' in kraft.admin(brokers[11].address, 'topics', 'describe', '--unhealthy').stdout
