@@ -280,7 +280,8 @@ static void add_remark(struct reset *r, const char *remark)
     if (remark && r->remarks_count < REMARKS_MAX)
         r->remarks[r->remarks_count++] = remark;
     else if (remark)
-        r->remarks[REMARKS_MAX - 1] = "More topics have such warnings; 'kraft-admin groups reset-offsets' lists them all";
+        r->remarks[REMARKS_MAX - 1] =
+            "More topics have such warnings; 'kraft-admin groups reset-offsets' lists them all";
 }
 
 // Also notes what the user must be told of the topic.
