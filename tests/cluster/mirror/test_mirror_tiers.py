@@ -3,6 +3,7 @@
 import json
 from pathlib import Path
 
+import hosts
 import pytest
 import remote_wire
 import sites
@@ -135,3 +136,24 @@ def test_a_drill_writes_nothing_behind_a_tail_that_cannot_be_cut(west, cluster, 
     assert east.admin('mirror', 'drill', 'uncut', '--wait', '1', check=False).returncode == 1
     until('the reason', lambda: 'no writes of a drill' in str(east.status('uncut')))
     assert east.try_to_write('uncut') == wire.POLICY_VIOLATION
+
+
+@pytest.mark.slow
+def test_a_copy_that_waits_for_room_gives_up_its_last_segment(east, cluster, tmp_path):
+    try:
+        disk = hosts.Disk(str(tmp_path / 'disk'), 48 << 20)
+    except OSError:
+        pytest.skip('needs the right to mount a file system')
+    try:
+        places = {'log.dirs': f'{disk.path}/logs', 'metadata.log.dir': f'{cluster.root}/metadata'}
+        west = sites.Site([cluster.single(extra=sites.SINGLE | sites.tiering(tmp_path / 'store') | places)])
+        east.create_topic('crowds', [[1]])
+        east.write('crowds', *[b'v' * 500_000] * 100)
+        west.mirror('crowds', east, '-c', 'remote.storage.enable=true')
+        until('the pause', lambda: 'nearly full' in json.dumps(west.status('crowds')))
+        west.admin('mirror', 'alter', 'crowds', '-c', 'local.retention.ms=1', '-c', 'file.delete.delay.ms=0')
+        west.wait_partition('crowds', 'crowds', end_offset=100)
+    finally:
+        for node in cluster.nodes:
+            node.kill()
+        disk.remove()

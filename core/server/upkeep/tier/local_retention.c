@@ -3,7 +3,7 @@
 //
 // A segment goes only if:
 //  - it ends at or below the committed remote end and the high watermark;
-//  - it does not hold the last batch of a mirror's copy;
+//  - it does not hold the last batch of a mirror's copy, unless a copy waits for room;
 //  - the log fits the head, so that the store has the same records;
 //  - the producer snapshot at its end is on disk;
 //  - this broker has just found its objects in the store, and the manifest that lists them.
@@ -40,6 +40,15 @@ static log_offset damage_below(const struct partition *p, log_offset bound)
     return end;
 }
 
+// A copy notices by its last batch that the source has lost records and given their offsets to others. That
+// batch stays here, so that a new leader does not have to wait for the store. But a copy that waits for room
+// appends nothing, so it would wait for ever for the room of its own last segment.
+static bool keeps_last_batch(const struct partition *p)
+{
+    return p->mirror != NULL && !plog_is_damaged(p->log) && partition_mirror_ends_in_copy_locked(p) &&
+           !atomic_load(&replica_dir_of(p->env, plog_dir(p->log))->copy_lacks_room);
+}
+
 // The offset below which local segments may go. None may while the tier is being turned off and deleted.
 static log_offset bound_of(const struct partition *p)
 {
@@ -47,10 +56,7 @@ static log_offset bound_of(const struct partition *p)
     if (p->rules->tier.delete_on_disable)
         return 0;
     log_offset uploaded = head->objects > 0 ? head->end : 0;
-    // A copy notices by its last batch that the source has lost records and given their offsets to others.
-    // It stays here, so that a new leader does not have to wait for the store.
-    if (uploaded > 0 && uploaded >= p->state.log_end && p->mirror != NULL && !plog_is_damaged(p->log) &&
-        partition_mirror_ends_in_copy_locked(p))
+    if (uploaded > 0 && uploaded >= p->state.log_end && keeps_last_batch(p))
         uploaded = p->state.log_end - 1;
     return uploaded < p->state.high_watermark ? uploaded : p->state.high_watermark;
 }
