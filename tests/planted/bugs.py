@@ -322,7 +322,7 @@ BUGS = [
         'tests/sim/runner/sim_run --plan tests/sim/corpus/failback-saves-a-remote-tail.plan'),
     Bug('remote-last-batch-is-not-compared', 'core/server/mirror/mirror_copy.c', '!at->empty && !at->has_last;', '!at->empty && false;',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/tiered-copy-has-no-local-batch.plan'),
-    Bug('configs-checked-against-a-file', 'core/server/api/config/config_view.c', 'if (type == CONFIG_RESOURCE_TOPIC) // what', 'if (false) // what',
+    Bug('configs-checked-against-a-file', 'core/server/api/config/config_view.c', 'if (err != 0 && type == CONFIG_RESOURCE_TOPIC)', 'if (false)',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/tiered-configs-under-stored-defaults.plan'),
 
     # Failover

@@ -50,11 +50,16 @@ static int validate(void *data, const struct image *img, int8_t type, struct sli
     for (int32_t i = 0; i < count; i++)
         pairs[i] = (struct config_pair){entries[i].key, entries[i].value};
     struct config_chain chain = {.file = &config->values};
-    if (type == CONFIG_RESOURCE_TOPIC) // what it inherits is not in this controller's file
-        chain.stored = image_configs(img, &config->values, -1, type, SLICE_NULL).stored;
     bool cluster_default = type == CONFIG_RESOURCE_BROKER && name.len == 0;
     int err =
         config_check_resource((enum config_kind)type, cluster_default, pairs, (size_t)count, &chain, msg);
+    // A topic inherits the stored defaults, which overrule this controller's file. What fits the file passes
+    // too: topics were created with it, and a refusal would keep an undo or a restore from bringing them
+    // back.
+    if (err != 0 && type == CONFIG_RESOURCE_TOPIC) {
+        chain.stored = image_configs(img, &config->values, -1, type, SLICE_NULL).stored;
+        err = config_check_resource(CONFIG_KIND_TOPIC, false, pairs, (size_t)count, &chain, msg);
+    }
     mem_free(pairs);
     return err;
 }
