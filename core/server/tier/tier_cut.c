@@ -217,6 +217,10 @@ static int cut(struct tier_step *step)
     if (!release_cluster_can(step->image, CAPABILITY_TIER_CUTS, &step->msg))
         return ERR_UNSUPPORTED;
     if (step->task->head.objects == 0) {
+        // The tail can begin below the log start, and so below any head. Each step would commit this one
+        // again.
+        if (step->task->head.end <= step->view.cut.fork)
+            return 0;
         struct remote_head next = tier__next_head(step);
         next.start = next.end = start_without_objects(&step->view);
         tier__propose(step, &next);

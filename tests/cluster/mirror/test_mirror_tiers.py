@@ -85,6 +85,22 @@ def test_the_tier_forgets_the_commit_of_a_transaction_that_the_promotion_has_abo
     assert west.values(name) == [*both, 'new', *open_at_fork, *tail]
 
 
+def test_a_tier_is_cut_once_although_a_trim_has_passed_the_start_of_its_tail(east, west):
+    east.create_topic('trimmed', [[1]], TIERED)
+    producer = txn_wire.Producer(east.nodes, 'trimmed')
+    assert not any(producer.send('trimmed', f'open{i}') for i in range(30))
+    fork(east, west, 'trimmed')
+    assert producer.end() == 0
+    write(east, 'trimmed', values('tail', 6))
+    wait_offset(east, 'trimmed', remote_wire.LAST_TIERED, 33)
+    with wire.Client(east[1].port) as client:
+        assert client.delete_records('trimmed', 16) == (16, wire.NONE)
+    west.admin('mirror', 'reverse', 'trimmed')
+    until('the new records', lambda: east.offset('trimmed') == west.offset('trimmed'))
+    metadata = b''.join(path.read_bytes() for path in Path(east[1].data).glob('__cluster_metadata-0/*.log'))
+    assert metadata.count(b' -1 16 16 0 0') == 1  # a head's last epoch, start, end, bytes and objects
+
+
 def test_a_tier_that_starts_beyond_the_fork_begins_anew(east, west):
     east.create_topic('expired', [[1]], TIERED | {'local.retention.bytes': 1})
     write(east, 'expired', both := values('both', 2))
