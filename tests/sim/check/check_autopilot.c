@@ -100,7 +100,8 @@ static void check_round(struct rounds *r, const struct image *before, const stru
     if (!goal || !judged)
         return;
     check_absence(r, before);
-    if (batch->since_us / 1000 > r->sim->plan->faults_ms && ++r->calm_rounds > CALM_ROUNDS_MAX)
+    // A broker may stay away beyond the plan's time for faults, while clients still assign replicas to it.
+    if (r->sim->calm && ++r->calm_rounds > CALM_ROUNDS_MAX)
         sim_fail(r->sim, NAME, "the moves do not end with the faults: %s", autopilot_goal_name(goal));
 }
 
