@@ -24,9 +24,9 @@ static double smaller(double a, double b)
     return a < b ? a : b;
 }
 
-// For how long the first unread record has waited. Producers choose the timestamps, so a record that has just
-// come can look old; and after a burst, the rate of writing overstates the wait too. Both err upwards, so the
-// smaller counts. A time lag of 0 is that of a timestamp in the future, and says nothing.
+// Estimates for how long the first unread record has waited. Producers choose the timestamps, so a record
+// that has just come can look old; and after a burst, the rate of writing overstates the wait too. Both err
+// upwards, so the smaller counts. A time lag of 0 is that of a timestamp in the future, and says nothing.
 static double wait_of(const struct partition_lag *p)
 {
     if (p->written_per_hour <= 0)
@@ -54,8 +54,10 @@ static double patience_of(double interval_ms)
 
 // A rate of 0 has one of two reasons: the commits repeat an offset, or they have stopped. In the second case,
 // the group may have been working off old records until its last commit.
-static bool is_stalled(const struct partition_lag *p, double wait_ms, double interval_ms)
+static bool is_stalled(const struct partition_lag *p)
 {
+    double wait_ms = (double)p->waited_ms;
+    double interval_ms = interval_of(p, wait_ms);
     double age_ms = (double)p->commit_age_ms;
     bool still_commits = age_ms <= larger(STANDSTILL_MS, INTERVALS_LATE * interval_ms);
     return p->read_per_hour == 0 &&
@@ -71,27 +73,38 @@ static bool is_close(const struct partition_lag *p, double wait_ms, double left_
     return larger(left_ms, left * HOUR_MS / (double)p->read_per_hour) <= CLOSE_MS;
 }
 
+static bool is_current(const struct partition_lag *p)
+{
+    double wait_ms = larger(wait_of(p), (double)p->waited_ms);
+    double left_ms = wait_ms - larger((double)p->commit_age_ms, 0); // by the last commit
+    double due_ms = p->commit_interval_ms < 0 ? 0 : INTERVALS_LATE * interval_of(p, wait_ms);
+    return wait_of(p) >= 0 && is_close(p, wait_ms, left_ms) && wait_ms <= due_ms + CLOSE_MS;
+}
+
+static bool is_behind(const struct partition_lag *p)
+{
+    double wait_ms = (double)p->waited_ms;
+    double left_ms = wait_ms - larger((double)p->commit_age_ms, 0);
+    return p->read_per_hour > 0 && left_ms > larger(STANDSTILL_MS, interval_of(p, wait_ms));
+}
+
+// An estimate that errs upwards can clear a group. Only the wait that the leader has seen counts against it.
 static enum lag_pace pace_of(const struct partition_lag *p)
 {
     if (p->lag == 0 || p->position == LAG_AT_MARKERS)
         return PACE_DONE;
-    double wait_ms = wait_of(p);
-    if (wait_ms < 0 || p->read_per_hour < 0)
+    if (p->read_per_hour < 0)
         return PACE_UNCLEAR;
-    double interval_ms = interval_of(p, wait_ms);
-    double left_ms = wait_ms - larger((double)p->commit_age_ms, 0); // by the last commit
-    double due_ms = p->commit_interval_ms < 0 ? 0 : INTERVALS_LATE * interval_ms;
-    if (is_close(p, wait_ms, left_ms) && wait_ms <= due_ms + CLOSE_MS)
+    if (is_current(p))
         return PACE_CURRENT;
-    if (is_stalled(p, wait_ms, interval_ms))
+    if (is_stalled(p))
         return PACE_STALLED;
-    return p->read_per_hour > 0 && left_ms > larger(STANDSTILL_MS, interval_ms) ? PACE_BEHIND : PACE_UNCLEAR;
+    return is_behind(p) ? PACE_BEHIND : PACE_UNCLEAR;
 }
 
 bool consumer_lag_stands_still(const struct partition_lag *p, int64_t expired)
 {
-    double wait_ms = (double)p->lag_ms;
-    return p->position == LAG_MEASURED && expired <= 0 && is_stalled(p, wait_ms, interval_of(p, wait_ms));
+    return p->position == LAG_MEASURED && expired <= 0 && is_stalled(p);
 }
 
 // Unknown if either is.

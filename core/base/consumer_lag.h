@@ -28,6 +28,7 @@ struct partition_lag {
     struct slice topic;
     enum lag_position position;
     int64_t lag, lag_ms;
+    int64_t waited_ms; // the first unread record has waited at least so long, by its leader's clock
     int64_t read_per_hour, written_per_hour;
     int64_t commit_age_ms, commit_interval_ms;
 };

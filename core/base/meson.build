@@ -3,6 +3,7 @@ configure_file(input: 'version.h.in', output: 'version.h', configuration: {'VERS
 base_lib = static_library('base', files(
     'address.c',
     'arena.c',
+    'arrivals.c',
     'assert.c',
     'base64.c',
     'budget.c',

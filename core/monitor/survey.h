@@ -77,7 +77,7 @@ struct offset_lag {
     const struct image_topic *topic; // of the round's image
     partition_id index;
     log_offset committed, end; // `committed` is UNKNOWN where the group should read and has no commit
-    int64_t lag, lag_ms;
+    int64_t lag, lag_ms, waited_ms;
     struct offset_lag *next; // with the same leader
     int32_t finished;        // of a share group: offsets from `committed` on that do not count as lag
     int64_t read_per_hour, written_per_hour;
@@ -123,7 +123,8 @@ struct backlog {
     int64_t age_ms; // of the first record, when the leader was asked
     int64_t written_per_hour;
     mono_us asked;
-    bool no_records; // at most transaction markers lie between the offset and the end
+    bool no_records;   // at most transaction markers lie between the offset and the end
+    int64_t waited_ms; // of the first record, by the leader's clock
 };
 
 struct report {

@@ -38,7 +38,7 @@ static void list_backlogs(struct round *r, struct report *leader, mono_us now)
     struct backlog *all = arena_alloc(&r->arena, (size_t)leader->offsets_count * sizeof *all);
     size_t count = 0;
     for (const struct offset_lag *o = leader->offsets; o; o = o->next)
-        all[count++] = (struct backlog){key_of(o), UNKNOWN, UNKNOWN, UNKNOWN, now, false};
+        all[count++] = (struct backlog){key_of(o), UNKNOWN, UNKNOWN, UNKNOWN, now, false, UNKNOWN};
     qsort(all, count, sizeof *all, compare_keys);
     leader->backlogs = all;
     for (size_t i = 0; i < count; i++)
@@ -82,6 +82,7 @@ void round_take_backlogs(const struct report *leader, const stats_response *resp
             continue;
         b->end = response->backlogs[taken].end_offset;
         b->written_per_hour = response->backlogs[taken].written_per_hour;
+        b->waited_ms = response->backlogs[taken].waited_ms;
         b->no_records = response->backlogs[taken].no_records;
         b->age_ms = response->backlogs[taken++].age_ms;
     }
@@ -101,6 +102,7 @@ static void measure(struct offset_lag *o, const struct backlog *b, mono_us now)
     if (o->committed > o->end) // of another log, so it says nothing about what was read of this one
         return;
     o->lag = o->end - o->committed > o->finished ? o->end - o->committed - o->finished : 0;
+    o->waited_ms = b->waited_ms < 0 ? UNKNOWN : add_known(b->waited_ms, (int64_t)(now - b->asked) / 1000);
     o->lag_ms = o->lag == 0 && o->finished > 0 ? 0 : b->age_ms;
     if (o->lag_ms > 0)
         o->lag_ms = add_known(o->lag_ms, (int64_t)(now - b->asked) / 1000);

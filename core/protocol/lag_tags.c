@@ -37,6 +37,16 @@ int64_t kp_tag_get_commit_interval(const struct kp_unknown_tags *tags)
     return get_figure(tags, KP_TAG_COMMIT_INTERVAL);
 }
 
+void kp_tag_add_waited(struct kp_unknown_tags *tags, int64_t ms, struct arena *arena)
+{
+    add_figure(tags, KP_TAG_WAITED, ms, arena);
+}
+
+int64_t kp_tag_get_waited(const struct kp_unknown_tags *tags)
+{
+    return get_figure(tags, KP_TAG_WAITED);
+}
+
 void kp_tag_add_rebalances(struct kp_unknown_tags *tags, struct kp_describe_broker_stats_response_group row,
                            struct arena *arena)
 {

@@ -28,4 +28,10 @@ int64_t kp_tag_get_commit_interval(const struct kp_unknown_tags *tags); // -1: u
 // A flag per topic of such a response: the group has members, and none of them reads the topic.
 #define KP_TAG_ABANDONED 10093
 
+// Per partition of a ListOffsets response to a search from an offset that has the flag KP_TAG_PROGRESS: the
+// milliseconds for which the leader has had the record at least.
+#define KP_TAG_WAITED 10094
+void kp_tag_add_waited(struct kp_unknown_tags *tags, int64_t ms, struct arena *arena);
+int64_t kp_tag_get_waited(const struct kp_unknown_tags *tags); // -1: unknown
+
 #endif

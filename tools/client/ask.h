@@ -75,14 +75,15 @@ struct kclient_offset {
     log_offset offset;        // -1 with an error, like the next two
     int64_t timestamp;
     leader_epoch epoch;
-    int64_t per_hour; // see `with_rate`; -1: unknown
+    int64_t per_hour;  // see `with_rate`; -1: unknown
+    int64_t waited_ms; // the same
 };
 
 struct kclient_offset_query {
     int64_t timestamp;  // of ListOffsets
     bool committed;     // isolation level read_committed
     bool searches_from; // the search ignores the records below a row's `from`
-    bool with_rate;     // also ask how fast the end advances
+    bool with_rate;     // also ask how fast the end advances, or how long the record found has waited
 };
 
 // Rows may repeat a partition. Returns as kclient_ask does.

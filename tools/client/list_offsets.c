@@ -62,6 +62,7 @@ static void take(const struct kclient_part *part, const void *response)
             row->timestamp = p->timestamp;
             row->epoch = p->leader_epoch;
             row->per_hour = kp_tag_get_progress(&p->unknown_tags);
+            row->waited_ms = kp_tag_get_waited(&p->unknown_tags);
         }
     }
 }
@@ -119,7 +120,7 @@ int kclient_list_offsets(struct kclient *c, struct kclient_offset_query query, s
     struct kclient_item *items = mem_calloc(count + 1, sizeof *items);
     size_t asked = 0;
     for (size_t i = 0; i < count; i++) {
-        rows[i].offset = rows[i].per_hour = rows[i].timestamp = rows[i].epoch = -1;
+        rows[i].offset = rows[i].per_hour = rows[i].waited_ms = rows[i].timestamp = rows[i].epoch = -1;
         rows[i].item.data = sorted[i] = &rows[i];
     }
     qsort((void *)sorted, count, sizeof(struct kclient_offset *), by_search);

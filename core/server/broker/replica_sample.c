@@ -120,7 +120,7 @@ static int64_t age_of(const uint8_t *batch, time_ms now)
     return written < now ? now - written : 0;
 }
 
-log_offset replica_sample_backlog(struct broker *b, struct partition *p, log_offset offset, int64_t *age_ms,
+log_offset replica_sample_backlog(struct broker *b, struct partition *p, log_offset *offset, int64_t *age_ms,
                                   bool *no_records)
 {
     log_offset end = -1;
@@ -132,7 +132,7 @@ log_offset replica_sample_backlog(struct broker *b, struct partition *p, log_off
         struct plog_range range = {0};
         struct plog_verify *verify = NULL;
         struct plog_lack lack = {0};
-        int err = locate(p, offset, read_ahead, &end, &range, &lack, &verify);
+        int err = locate(p, *offset, read_ahead, &end, &range, &lack, &verify);
         read_ahead = err == ERR_AGAIN && range.file;
         again = false;
         if (lack.kind != PLOG_LACKS_NOTHING) {
@@ -147,7 +147,7 @@ log_offset replica_sample_backlog(struct broker *b, struct partition *p, log_off
             uint8_t *batch = mem_alloc(range.len);
             if (plog_verify_run(verify, batch) == 0) {
                 again = batch_is_control(batch);
-                offset = batch_next_offset(batch);
+                *offset = again ? batch_next_offset(batch) : *offset;
                 *age_ms = again ? -1 : age_of(batch, node_wall(b->node));
             }
             mem_free(batch);

@@ -42,7 +42,8 @@ int64_t replica_sample_dir_bytes(struct broker_sample sample, const struct log_d
 // Returns the leader's high watermark, and sets *age_ms to the age of the first data batch from `offset` on,
 // or to 0 if there is none. Either is -1 if unknown. May read the disk.
 // A record with a timestamp of the future has the age 0 too, so *no_records tells that there is none.
-log_offset replica_sample_backlog(struct broker *b, struct partition *p, log_offset offset, int64_t *age_ms,
+// Moves *offset past transaction markers.
+log_offset replica_sample_backlog(struct broker *b, struct partition *p, log_offset *offset, int64_t *age_ms,
                                   bool *no_records);
 
 #endif

@@ -165,10 +165,11 @@ static void list_backlogs(struct collection *c)
         const struct kp_describe_broker_stats_request_position *at = &c->in.positions[i];
         struct kp_describe_broker_stats_response_backlog *to = &c->out.backlogs[c->out.backlogs_count++];
         struct partition *p = replica_manager_find(c->broker->replicas, &at->topic_id, at->partition_index);
+        log_offset first = at->offset;
         to->age_ms = -1;
-        to->end_offset =
-            p ? replica_sample_backlog(c->broker, p, at->offset, &to->age_ms, &to->no_records) : -1;
+        to->end_offset = p ? replica_sample_backlog(c->broker, p, &first, &to->age_ms, &to->no_records) : -1;
         to->written_per_hour = to->end_offset >= 0 ? partition_usage_offsets_per_hour(p) : -1;
+        to->waited_ms = to->end_offset >= 0 ? partition_usage_waited_ms(p, first) : -1;
         partition_unref(p);
     }
 }

@@ -5,6 +5,7 @@
 #ifndef KRAFT_SERVER_PARTITION_PRIV_H
 #define KRAFT_SERVER_PARTITION_PRIV_H
 
+#include "core/base/arrivals.h"
 #include "core/base/progress.h"
 #include "core/replica/restrictions.h"
 #include "core/server/partition/broker_env.h"
@@ -107,6 +108,7 @@ struct partition {
     struct topic_rules *rules;    // one reference
     struct partition_state state; // role, ISR, offsets
     struct progress_gauge growth; // of the high watermark, while it leads
+    struct arrivals arrivals;     // the same
     struct log_tail tail;         // the newest batches
     struct list watches;          // partition_watch: parked fetches
     struct list acks;             // partition_ack: appends that wait for the high watermark, by offset

@@ -39,6 +39,7 @@ static struct partition_counters *counters_of(struct partition *p)
 void partition_usage_fini(struct partition *p)
 {
     free_counters(atomic_load(&p->meter.counters));
+    arrivals_fini(&p->arrivals);
 }
 
 void partition_usage_count_write_locked(struct partition *p, int64_t bytes, int64_t records, time_ms now)
@@ -104,7 +105,9 @@ static int64_t read_growth_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
     log_offset end = partition_may_locked(p, WORK_LEAD) ? p->state.high_watermark : -1;
-    return progress_gauge_read(&p->growth, end, node_clock(p->env->node));
+    mono_us now = node_clock(p->env->node);
+    arrivals_note(&p->arrivals, end, (int64_t)(now / 1000));
+    return progress_gauge_read(&p->growth, end, now);
 }
 
 int64_t partition_usage_offsets_per_hour(struct partition *p)
@@ -114,6 +117,16 @@ int64_t partition_usage_offsets_per_hour(struct partition *p)
     int64_t rate = read_growth_locked(p);
     mutex_unlock(&p->lock);
     return rate;
+}
+
+int64_t partition_usage_waited_ms(struct partition *p, log_offset offset)
+{
+    if (!partition_lock_soon(p))
+        return -1;
+    (void)read_growth_locked(p);
+    int64_t ms = arrivals_waited_ms(&p->arrivals, offset, (int64_t)(node_clock(p->env->node) / 1000));
+    mutex_unlock(&p->lock);
+    return ms;
 }
 
 bool partition_usage_sample(struct partition *p, mono_us elapsed, struct partition_usage *out)

@@ -28,5 +28,7 @@ void partition_usage_note_move(struct partition *p);
 bool partition_usage_sample(struct partition *p, mono_us elapsed, struct partition_usage *out);
 // How fast the high watermark rises, between the samples and these calls. -1: unknown, as on a follower.
 int64_t partition_usage_offsets_per_hour(struct partition *p);
+// For how long this leader has offered the offset to consumers at least. -1: unknown.
+int64_t partition_usage_waited_ms(struct partition *p, log_offset offset);
 
 #endif

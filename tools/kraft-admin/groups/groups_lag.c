@@ -122,6 +122,7 @@ static struct partition_lag facts_of(const json_t *row, bool share)
                                   .position = position_of(row),
                                   .lag = field_number(row, "lag"),
                                   .lag_ms = field_number(row, "lag_ms"),
+                                  .waited_ms = field_number(row, "waited_ms"),
                                   .read_per_hour = field_number(row, "read_per_hour"),
                                   .written_per_hour = field_number(row, "written_per_hour"),
                                   .commit_age_ms = share ? 0 : field_number(row, "commit_age_ms"),
@@ -269,6 +270,7 @@ static void finish_row(json_t *row, const struct partition_lag *facts, bool shar
         json_object_set_new(row, "stuck", json_true());
     set_rate(row, "read_rate", facts->read_per_hour);
     set_rate(row, "write_rate", facts->written_per_hour);
+    json_object_del(row, "waited_ms");
     json_object_del(row, "read_per_hour");
     json_object_del(row, "written_per_hour");
 }
@@ -344,9 +346,10 @@ static int ask_leaders(struct group_client *g, struct group_batch batch, json_t 
     if (status == ADMIN_OK) // a share group goes on at the log's start
         status = add_expired(g, group_batch_where(g, batch, group_has_commits));
     if (status == ADMIN_OK)
-        status =
-            group_list_offsets(g, rows_behind(g, batch),
-                               &(struct offsets_query){.into = "next_timestamp", .from = "committed_offset"});
+        status = group_list_offsets(g, rows_behind(g, batch),
+                                    &(struct offsets_query){.into = "next_timestamp",
+                                                            .wait_into = "waited_ms",
+                                                            .from = "committed_offset"});
     return status;
 }
 

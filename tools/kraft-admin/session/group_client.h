@@ -95,6 +95,7 @@ struct offsets_query {
     const char *into;       // field that receives the offset
     const char *epoch_into; // if set, the field that receives its leader epoch
     const char *rate_into;  // if set, the field that receives its advance per hour, or -1
+    const char *wait_into;  // with `from`: the same for the milliseconds that the record has waited at least
     int64_t timestamp;      // of ListOffsets
     bool committed;         // isolation level read_committed
     bool required; // retry, then fail; otherwise the field is left alone where a leader does not answer

@@ -217,6 +217,8 @@ static void take_offset(json_t *row, const struct kclient_offset *found, const s
                             found->timestamp < 0 ? json_false() : json_integer(found->timestamp));
     if (query->rate_into)
         json_object_set_new(row, query->rate_into, json_integer(found->per_hour));
+    if (query->wait_into)
+        json_object_set_new(row, query->wait_into, json_integer(found->waited_ms));
     if (query->epoch_into)
         json_object_set_new(row, query->epoch_into, json_integer(found->epoch));
 }
@@ -235,7 +237,7 @@ static int list_offsets(struct group_client *g, const json_t *rows, const struct
         found[i].from = query->from ? field_number(row, query->from) : 0;
     }
     const struct kclient_offset_query asked = {query->timestamp, query->committed, query->from != NULL,
-                                               query->rate_into != NULL};
+                                               query->rate_into || query->wait_into};
     int rc = kclient_list_offsets(g->a->client, asked, found, count, group_retries(g, patience), &g->a->err);
     bool matters = query->required;
     for (size_t i = 0; i < count; i++) {

@@ -30,6 +30,7 @@ struct search {
     struct partition_search state;
     partition_answer *answer; // its place
     log_offset from;          // of KP_TAG_SEARCH_FROM_OFFSET; -1 without it
+    bool tells_wait;
 };
 
 // A partition that the request names.
@@ -97,8 +98,9 @@ static log_offset end_if_nothing_is_left(const struct list_op *op, const struct 
 {
     int64_t age_ms = -1;
     bool no_records = false;
+    log_offset from = s->from;
     log_offset end =
-        replica_sample_backlog(request_broker(op->rq), s->partition, s->from, &age_ms, &no_records);
+        replica_sample_backlog(request_broker(op->rq), s->partition, &from, &age_ms, &no_records);
     return no_records ? end : -1;
 }
 
@@ -120,6 +122,11 @@ static void search_all(struct node_job *j)
             s->answer->offset = end_if_nothing_is_left(op, s);
         s->answer->timestamp = s->state.found.timestamp;
         s->answer->leader_epoch = s->state.found.epoch;
+        if (s->tells_wait && s->state.error == KE_NONE) {
+            log_offset first = s->answer->offset < 0 ? s->from : s->answer->offset;
+            kp_tag_add_waited(&s->answer->unknown_tags, partition_usage_waited_ms(s->partition, first),
+                              &op->rq->arena);
+        }
         partition_unref(s->partition);
     }
     op->searches_count = waiting;
@@ -189,7 +196,8 @@ static void take(struct list_op *op, struct slice topic,
                                           .consumer = op->consumer,
                                           .committed = op->isolation == 1};
         op->searches[op->searches_count++] = (struct search){
-            p, search, a, kp_tag_has(&in->unknown_tags, KP_TAG_SEARCH_FROM_OFFSET) ? from : -1};
+            p, search, a, kp_tag_has(&in->unknown_tags, KP_TAG_SEARCH_FROM_OFFSET) ? from : -1,
+            kp_tag_has(&in->unknown_tags, KP_TAG_PROGRESS)};
         return;
     }
     answer_end(op, p, in->timestamp, in->current_leader_epoch, a);

@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "core/base/arrivals.h"
 #include "core/base/consumer_lag.h"
 #include "tests/unit/test_group.h"
 
@@ -19,6 +20,7 @@ static struct partition_lag steady(int64_t interval_s, int64_t age_s, int64_t le
     return (struct partition_lag){.topic = SLICE_LIT("orders"),
                                   .lag = 10 * (age_s + left_s),
                                   .lag_ms = (age_s + left_s) * SECOND,
+                                  .waited_ms = (age_s + left_s) * SECOND,
                                   .read_per_hour = 10 * PER_SECOND,
                                   .written_per_hour = 10 * PER_SECOND,
                                   .commit_age_ms = age_s * SECOND,
@@ -87,11 +89,35 @@ static void a_rare_record_gets_its_time_but_not_a_day(void **state)
     struct partition_lag p = stopped(86400, 86400);
     p.lag = 1;
     p.written_per_hour = 0;
-    p.lag_ms = 4 * SECOND;
+    p.lag_ms = p.waited_ms = 4 * SECOND;
     assert_int_equal(outlook_of(p), OUTLOOK_KEEPING_UP);
-    p.lag_ms = 900 * SECOND;
+    p.lag_ms = p.waited_ms = 900 * SECOND;
     p.commit_age_ms += p.lag_ms;
     assert_int_equal(outlook_of(p), OUTLOOK_NOT_READING);
+}
+
+static void old_timestamps_count_against_no_group(void **state)
+{
+    struct partition_lag p = stopped(60, 3600); // after a quiet hour
+    p.lag_ms = 3 * DAY;
+    p.written_per_hour = 0;
+    for (p.waited_ms = -1; p.waited_ms < 180 * SECOND; p.waited_ms += SECOND)
+        assert_int_equal(outlook_of(p), OUTLOOK_UNKNOWN);
+    assert_int_equal(outlook_of(p), OUTLOOK_NOT_READING);
+}
+
+static void few_samples_never_overstate_a_wait_and_keep_half_of_it(void **state)
+{
+    struct arrivals a = {0};
+    for (int64_t s = 10; s <= 86400; s += 10) // one record a second
+        arrivals_note(&a, s, s * SECOND);
+    assert_int_equal(a.count, ARRIVALS_MAX);
+    for (int64_t s = 30; s <= 86400; s++)
+        assert_in_range(arrivals_waited_ms(&a, 86400 - s, DAY), s * SECOND / 2, s * SECOND);
+    assert_int_equal(arrivals_waited_ms(&a, 86400, DAY), 0);
+    arrivals_note(&a, -1, DAY);
+    assert_int_equal(arrivals_waited_ms(&a, 0, DAY), 0);
+    arrivals_fini(&a);
 }
 
 static void a_backlog_is_judged_by_the_rates(void **state)
@@ -118,7 +144,7 @@ static void markers_are_nothing_to_read_but_records_of_the_future_are(void **sta
 {
     struct partition_lag p = stopped(5, 3600);
     p.lag_ms = p.written_per_hour = 0;
-    assert_int_equal(outlook_of(p), OUTLOOK_UNKNOWN);
+    assert_int_equal(outlook_of(p), OUTLOOK_NOT_READING);
     p.position = LAG_AT_MARKERS;
     assert_int_equal(outlook_of(p), OUTLOOK_CAUGHT_UP);
 }
@@ -159,6 +185,8 @@ TEST_GROUP("consumer_lag")
         cmocka_unit_test(a_group_keeps_up_at_every_moment_of_any_interval),
         cmocka_unit_test(a_group_is_not_reading_only_after_three_of_its_intervals),
         cmocka_unit_test(a_rare_record_gets_its_time_but_not_a_day),
+        cmocka_unit_test(old_timestamps_count_against_no_group),
+        cmocka_unit_test(few_samples_never_overstate_a_wait_and_keep_half_of_it),
         cmocka_unit_test(a_backlog_is_judged_by_the_rates),
         cmocka_unit_test(markers_are_nothing_to_read_but_records_of_the_future_are),
         cmocka_unit_test(only_a_silent_leader_hides_the_outlook),
