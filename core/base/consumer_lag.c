@@ -24,6 +24,12 @@ static double smaller(double a, double b)
     return a < b ? a : b;
 }
 
+// A timestamp in the future has the age 0, which would hide a stopped group from the alert.
+int64_t consumer_lag_time(int64_t age_ms, int64_t waited_ms)
+{
+    return age_ms >= 0 && waited_ms > age_ms ? waited_ms : age_ms;
+}
+
 // Estimates for how long the first unread record has waited. Producers choose the timestamps, so a record
 // that has just come can look old; and after a burst, the rate of writing overstates the wait too. Both err
 // upwards, so the smaller counts. A time lag of 0 is that of a timestamp in the future, and says nothing.

@@ -79,6 +79,9 @@ struct consumer_lag {
     int64_t catch_up_ms; // -1: never at these rates, or unknown
 };
 
+// The time lag, from the age of the first unread record's timestamp and from its `waited_ms`.
+int64_t consumer_lag_time(int64_t age_ms, int64_t waited_ms);
+
 // The partitions of a topic must follow each other. The sum borrows the topic's name.
 void consumer_lag_add(struct lag_sum *sum, const struct partition_lag *p);
 struct consumer_lag consumer_lag_judge(const struct lag_sum *sum);

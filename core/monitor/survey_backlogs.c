@@ -106,6 +106,8 @@ static void measure(struct offset_lag *o, const struct backlog *b, mono_us now)
     o->lag_ms = o->lag == 0 && o->finished > 0 ? 0 : b->age_ms;
     if (o->lag_ms > 0)
         o->lag_ms = add_known(o->lag_ms, (int64_t)(now - b->asked) / 1000);
+    if (o->lag > 0 && !o->no_records)
+        o->lag_ms = consumer_lag_time(o->lag_ms, o->waited_ms);
 }
 
 void round_measure_lag(const struct round *r)

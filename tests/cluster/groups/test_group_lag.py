@@ -2,6 +2,7 @@
 """What kraft-admin, the console and the metrics say about groups whose offsets could mislead."""
 
 import json
+import time
 
 import pytest
 
@@ -47,6 +48,14 @@ def test_a_group_at_the_last_marker_has_caught_up(node):
     monitoring.commit([node], "markers", "closed", 1)
     until("the outlook", lambda: both(node, "markers") == [(1, "caught up")] * 2)
     assert Metrics(node).values("kraft_consumer_group_keeping_up", group="markers", topic="closed") == [1]
+
+
+def test_records_of_the_future_have_a_time_lag(node):
+    fill(node, "ahead", 0)
+    replicated.Brokers([node]).produce("ahead", wire.batch([b"v"], timestamp=int(time.time() + 1800) * 1000))
+    monitoring.commit([node], "stopped", "ahead", 0)
+    until("the command", lambda: consumers.describe(node.address, "stopped")["lag_ms"] >= 1000)
+    until("the metric", lambda: sum(Metrics(node).values("kraft_consumer_group_lag_seconds", group="stopped")) >= 1)
 
 
 def test_a_topic_without_commits_is_no_gap_in_the_lag(node):

@@ -137,7 +137,9 @@ static void measure_rows(json_t *rows)
            *row;
     int64_t now = group_wall_ms();
     for (size_t i = 0; (row = json_array_get(rows, i)); i++) {
-        int64_t lag = lag_of(row), ms = lag > 0 ? distance(field_number(row, "next_timestamp"), now) : lag;
+        int64_t lag = lag_of(row);
+        int64_t age_ms = distance(field_number(row, "next_timestamp"), now);
+        int64_t ms = lag > 0 ? consumer_lag_time(age_ms, field_number(row, "waited_ms")) : lag;
         if (json_is_false(json_object_get(row, "next_timestamp"))) { // only transaction markers are left
             json_object_del(row, "next_timestamp");
             ms = 0;

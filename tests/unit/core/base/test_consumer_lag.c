@@ -170,6 +170,14 @@ static void only_a_silent_leader_hides_the_outlook(void **state)
     assert_int_equal(outlook_of(placed("orders", LAG_UNCOMMITTED)), OUTLOOK_UNKNOWN);
 }
 
+static void the_time_lag_is_at_least_the_wait(void **state)
+{
+    assert_int_equal(consumer_lag_time(0, 55 * SECOND), 55 * SECOND);
+    assert_int_equal(consumer_lag_time(DAY, 55 * SECOND), DAY);
+    assert_int_equal(consumer_lag_time(SECOND, -1), SECOND);
+    assert_int_equal(consumer_lag_time(-1, SECOND), -1);
+}
+
 static void the_largest_offsets_do_not_overflow(void **state)
 {
     struct partition_lag p = steady(5, 0, 500);
@@ -190,6 +198,7 @@ TEST_GROUP("consumer_lag")
         cmocka_unit_test(a_backlog_is_judged_by_the_rates),
         cmocka_unit_test(markers_are_nothing_to_read_but_records_of_the_future_are),
         cmocka_unit_test(only_a_silent_leader_hides_the_outlook),
+        cmocka_unit_test(the_time_lag_is_at_least_the_wait),
         cmocka_unit_test(the_largest_offsets_do_not_overflow),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
