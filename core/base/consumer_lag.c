@@ -108,9 +108,12 @@ static enum lag_pace pace_of(const struct partition_lag *p)
     return is_behind(p) ? PACE_BEHIND : PACE_UNCLEAR;
 }
 
-bool consumer_lag_stands_still(const struct partition_lag *p, int64_t expired)
+// librdkafka works off a backlog one partition after the other. As long as the group is busy with one, the
+// others may only wait for their turn.
+bool consumer_lag_is_stuck(const struct lag_sum *sum, const struct partition_lag *p, int64_t expired)
 {
-    return p->position == LAG_MEASURED && expired <= 0 && is_stalled(p);
+    return sum->moving > 0 && sum->busy == 0 && p->lag > 0 && p->position == LAG_MEASURED && expired <= 0 &&
+           is_stalled(p);
 }
 
 // Unknown if either is.
@@ -135,6 +138,8 @@ static void add_measured(struct lag_sum *sum, const struct partition_lag *p)
     add_to_part(&sum->measured, p);
     if (pace >= PACE_UNCLEAR)
         add_to_part(&sum->lagging, p);
+    sum->moving += pace <= PACE_CURRENT && p->read_per_hour > 0;
+    sum->busy += pace >= PACE_UNCLEAR && p->read_per_hour != 0;
     sum->worst = pace > sum->worst ? pace : sum->worst;
     sum->timed += p->lag_ms >= 0;
     sum->lag_ms = p->lag_ms > sum->lag_ms ? p->lag_ms : sum->lag_ms;

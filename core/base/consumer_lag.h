@@ -51,7 +51,9 @@ struct lag_sum {
     int64_t lag_ms; // the largest among `timed` partitions
     int64_t timed;
     enum lag_pace worst;
-    bool has_gaps; // a topic has partitions with a commit, and others with records and without one
+    int64_t moving; // partitions in which the group advances and keeps up
+    int64_t busy;   // lagging partitions that it may be working off
+    bool has_gaps;  // a topic has partitions with a commit, and others with records and without one
     struct {
         struct slice name;
         int64_t committed, uncommitted;
@@ -87,7 +89,8 @@ void consumer_lag_add(struct lag_sum *sum, const struct partition_lag *p);
 struct consumer_lag consumer_lag_judge(const struct lag_sum *sum);
 const char *outlook_name(enum outlook outlook); // NULL if it is unknown
 
-// Whether the group has long been at one record. A commit before the log's start is another fault.
-bool consumer_lag_stands_still(const struct partition_lag *p, int64_t expired);
+// Whether the group has long been at one record while it keeps up elsewhere. `sum` has all its partitions. A
+// commit before the log's start is another fault.
+bool consumer_lag_is_stuck(const struct lag_sum *sum, const struct partition_lag *p, int64_t expired);
 
 #endif

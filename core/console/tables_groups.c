@@ -213,14 +213,11 @@ static void add_offsets(struct table *t, const struct group_lag *g)
         return;
     map_owners(g->stats, &owners);
     t->lacks_rows |= g->partial || g->has_gaps;
-    bool moves = false;
-    for (const struct offset_lag *o = g->offsets; o < g->offsets + g->offsets_count; o++)
-        moves |= o->committed >= 0 && o->read_per_hour > 0;
+    const struct lag_sum sum = group_lag_sum(g);
     for (const struct offset_lag *o = g->offsets; o < g->offsets + g->offsets_count; o++) {
         const member_stats *m = hmap_get_u64(&owners, partition_key(topic_id(o->topic), o->index));
         const struct partition_lag facts = offset_lag_facts(o);
-        bool stuck =
-            moves && (m || g->stats->size == 0) && consumer_lag_stands_still(&facts, count_expired(t, o));
+        bool stuck = (m || g->stats->size == 0) && consumer_lag_is_stuck(&sum, &facts, count_expired(t, o));
         m = m ? m : &nobody;
         struct cell row[] = {cell_slice(g->stats->name),
                              cell_slice(topic_name(o->topic)),

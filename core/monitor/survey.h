@@ -216,6 +216,7 @@ struct latency round_measure_latency(const struct round *previous, struct round 
 void round_list_offsets(struct round *r); // fills `groups` and the reports' `offsets`
 void report_add_offset(struct report *leader, struct offset_lag *o);
 struct partition_lag offset_lag_facts(const struct offset_lag *o);
+struct lag_sum group_lag_sum(const struct group_lag *g);
 // The offsets of the group's next topic, from *next on, which it advances. It has none after the last topic.
 struct group_lag group_lag_next_topic(const struct group_lag *g, int32_t *next);
 struct consumer_lag group_lag_judge(const struct group_lag *g);

@@ -159,13 +159,19 @@ struct group_lag group_lag_next_topic(const struct group_lag *g, int32_t *next)
     return part;
 }
 
-struct consumer_lag group_lag_judge(const struct group_lag *g)
+struct lag_sum group_lag_sum(const struct group_lag *g)
 {
     struct lag_sum sum = {0};
     for (int32_t i = 0; i < g->offsets_count; i++) {
         struct partition_lag facts = offset_lag_facts(&g->offsets[i]);
         consumer_lag_add(&sum, &facts);
     }
+    return sum;
+}
+
+struct consumer_lag group_lag_judge(const struct group_lag *g)
+{
+    const struct lag_sum sum = group_lag_sum(g);
     struct consumer_lag lag = consumer_lag_judge(&sum);
     lag.partial |= g->has_gaps;
     return lag;

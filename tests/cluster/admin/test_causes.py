@@ -53,6 +53,8 @@ def test_a_stuck_partition_comes_with_the_command_that_shows_its_record(brokers)
     kraft.wait_for("a standstill", lambda: monitoring.rows(brokers[1], "groups", group="dispatch")[0]["outlook"] == "not reading", timeout=90)
     assert not piped(brokers, "groups describe dispatch").stderr
     stand(brokers, "dispatch", "shipments", 2, partitions=1)
+    assert not piped(brokers, "groups describe dispatch").stderr  # the other partition may wait for its turn
+    stand(brokers, "dispatch", "shipments", 3, partitions=1)
     cause, command = piped(brokers, "groups describe dispatch").stderr.splitlines()
     assert cause.startswith("shipments-1 is stuck at offset 1 ")
     assert json.loads(piped(brokers, command.removeprefix("  kraft-admin")).stdout)["value"] == "poison"

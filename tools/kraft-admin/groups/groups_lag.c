@@ -266,12 +266,13 @@ static int add_uncommitted(struct group_client *g, struct group_batch batch, con
     return status;
 }
 
-static void finish_row(json_t *row, const struct partition_lag *facts, bool share)
+static void finish_row(json_t *row, const struct lag_sum *sum, bool share)
 {
-    if (!share && consumer_lag_stands_still(facts, field_number(row, "expired")))
+    const struct partition_lag facts = facts_of(row, share);
+    if (!share && consumer_lag_is_stuck(sum, &facts, field_number(row, "expired")))
         json_object_set_new(row, "stuck", json_true());
-    set_rate(row, "read_rate", facts->read_per_hour);
-    set_rate(row, "write_rate", facts->written_per_hour);
+    set_rate(row, "read_rate", facts.read_per_hour);
+    set_rate(row, "write_rate", facts.written_per_hour);
     json_object_del(row, "waited_ms");
     json_object_del(row, "read_per_hour");
     json_object_del(row, "written_per_hour");
@@ -298,8 +299,9 @@ static void judge(const struct group_entry *e, const json_t *existing)
         if (is_abandoned(row) &&
             (i == 0 || strcmp(field_text(json_array_get(e->rows, i - 1), "topic"), topic) != 0))
             json_array_append_new(abandoned, json_string(topic));
-        finish_row(row, &facts, e->share);
     }
+    for (size_t i = 0; (row = json_array_get(e->rows, i)); i++)
+        finish_row(row, &sum, e->share);
     set_summary(e->summary, &sum);
     json_object_set_new(e->summary, "abandoned_topics", abandoned);
 }

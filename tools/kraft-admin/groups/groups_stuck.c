@@ -84,16 +84,13 @@ static json_t *holder_json(const json_t *blocked)
 // Markers may lie between a commit and a transaction, so the next record's time tells whether it is reached.
 static void judge(const json_t *group, const json_t *table)
 {
-    bool moves = false;
     json_t *row;
-    for (size_t i = 0; (row = field_at(group, "partitions", i)); i++)
-        moves |= read_rate(row) > 0;
     for (size_t i = 0; (row = field_at(group, "partitions", i)); i++) {
         const json_t *blocked = may_be_held(group, row) ? same_partition(table, row) : NULL;
         bool held = blocked && field_number(row, "committed_offset") <= field_number(blocked, "stable");
         bool reached = held && field_number(row, "next_timestamp") == field_number(blocked, "since");
         json_object_set_new(row, "held_by", held ? holder_json(blocked) : json_null());
-        json_object_set_new(row, "stuck", json_boolean(moves && stands_still(group, row) && !reached));
+        json_object_set_new(row, "stuck", json_boolean(stands_still(group, row) && !reached));
     }
 }
 

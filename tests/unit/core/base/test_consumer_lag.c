@@ -42,6 +42,16 @@ static struct consumer_lag judge_both(struct partition_lag first, struct partiti
     return consumer_lag_judge(&sum);
 }
 
+static bool is_stuck_beside(struct partition_lag p, struct partition_lag other, int64_t expired)
+{
+    struct lag_sum sum = {0};
+    const struct partition_lag current = steady(5, 1, 0);
+    consumer_lag_add(&sum, &p);
+    consumer_lag_add(&sum, &other);
+    consumer_lag_add(&sum, &current);
+    return consumer_lag_is_stuck(&sum, &p, expired);
+}
+
 static struct partition_lag placed(const char *topic, enum lag_position position)
 {
     return (struct partition_lag){
@@ -76,10 +86,10 @@ static void a_group_is_not_reading_only_after_three_of_its_intervals(void **stat
     assert_int_equal(outlook_of(stopped(-1, 60)), OUTLOOK_UNKNOWN);
     assert_int_equal(outlook_of(stopped(-1, 900)), OUTLOOK_NOT_READING);
     struct partition_lag p = stopped(60, 100);
-    assert_false(consumer_lag_stands_still(&p, 0));
+    assert_false(is_stuck_beside(p, p, 0));
     p = stopped(60, 180);
-    assert_true(consumer_lag_stands_still(&p, 0));
-    assert_false(consumer_lag_stands_still(&p, 1));
+    assert_true(is_stuck_beside(p, p, 0));
+    assert_false(is_stuck_beside(p, p, 1));
     p.commit_age_ms = SECOND; // it repeats its offset
     assert_int_equal(outlook_of(p), OUTLOOK_NOT_READING);
 }
@@ -178,6 +188,15 @@ static void the_time_lag_is_at_least_the_wait(void **state)
     assert_int_equal(consumer_lag_time(-1, SECOND), -1);
 }
 
+static void a_partition_that_waits_for_its_turn_is_not_stuck(void **state)
+{
+    struct partition_lag other = steady(5, 1, 500);
+    assert_false(is_stuck_beside(stopped(5, 100), other, 0));
+    other.read_per_hour = -1; // after its first commit
+    assert_false(is_stuck_beside(stopped(5, 100), other, 0));
+    assert_true(is_stuck_beside(stopped(5, 100), steady(5, 1, 0), 0));
+}
+
 static void the_largest_offsets_do_not_overflow(void **state)
 {
     struct partition_lag p = steady(5, 0, 500);
@@ -199,6 +218,7 @@ TEST_GROUP("consumer_lag")
         cmocka_unit_test(markers_are_nothing_to_read_but_records_of_the_future_are),
         cmocka_unit_test(only_a_silent_leader_hides_the_outlook),
         cmocka_unit_test(the_time_lag_is_at_least_the_wait),
+        cmocka_unit_test(a_partition_that_waits_for_its_turn_is_not_stuck),
         cmocka_unit_test(the_largest_offsets_do_not_overflow),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
