@@ -12,6 +12,7 @@
 #define INTERVALS_LATE 1.5  // until then, the next commit is on time
 #define INTERVALS_STALLED 3 // without an advance
 #define NOISE 1.05          // rates within this factor count as equal
+#define TURNS_NOISE 2       // the same for a sum of rates that were measured at different times
 #define FIGURE_MAX 1e15     // clients can commit any offset
 
 static double larger(double a, double b)
@@ -132,12 +133,24 @@ static void add_to_part(struct lag_part *part, const struct partition_lag *p)
     part->written_per_hour = add_figure(part->written_per_hour, p->written_per_hour);
 }
 
+static void add_lagging(struct lag_sum *sum, const struct partition_lag *p)
+{
+    int64_t longest_ms = p->commit_age_ms > p->commit_interval_ms ? p->commit_age_ms : p->commit_interval_ms;
+    if (sum->lagging.partitions == 0 || p->commit_interval_ms < sum->turns.shortest_ms)
+        sum->turns.shortest_ms = p->commit_interval_ms;
+    if (longest_ms > sum->turns.longest_ms)
+        sum->turns.longest_ms = longest_ms;
+    if (p->read_per_hour > sum->turns.fastest_per_hour)
+        sum->turns.fastest_per_hour = p->read_per_hour;
+    add_to_part(&sum->lagging, p);
+}
+
 static void add_measured(struct lag_sum *sum, const struct partition_lag *p)
 {
     enum lag_pace pace = pace_of(p);
     add_to_part(&sum->measured, p);
     if (pace >= PACE_UNCLEAR)
-        add_to_part(&sum->lagging, p);
+        add_lagging(sum, p);
     sum->moving += pace <= PACE_CURRENT && p->read_per_hour > 0;
     sum->busy += pace >= PACE_UNCLEAR && p->read_per_hour != 0;
     sum->worst = pace > sum->worst ? pace : sum->worst;
@@ -151,7 +164,7 @@ void consumer_lag_add(struct lag_sum *sum, const struct partition_lag *p)
 {
     if (!slice_equal(sum->topic.name, p->topic)) {
         sum->topic.name = p->topic;
-        sum->topic.committed = sum->topic.uncommitted = 0;
+        sum->topic.committed = sum->topic.uncommitted = sum->topic.written_per_hour = 0;
     }
     switch (p->position) {
     case LAG_MEASURED:
@@ -165,6 +178,7 @@ void consumer_lag_add(struct lag_sum *sum, const struct partition_lag *p)
         break;
     case LAG_UNCOMMITTED:
         sum->topic.uncommitted++;
+        sum->topic.written_per_hour = add_figure(sum->topic.written_per_hour, p->written_per_hour);
         sum->uncommitted++;
         break;
     case LAG_ABANDONED:
@@ -174,6 +188,31 @@ void consumer_lag_add(struct lag_sum *sum, const struct partition_lag *p)
         break;
     }
     sum->has_gaps |= sum->topic.committed > 0 && sum->topic.uncommitted > 0;
+    if (sum->topic.committed > 0) {
+        sum->gaps_written_per_hour = add_figure(sum->gaps_written_per_hour, sum->topic.written_per_hour);
+        sum->topic.written_per_hour = 0;
+    }
+}
+
+// A partition's rate runs from one of its commits to another. If a consumer takes the partitions in turn,
+// those are different times, and the rates do not add up. Their commits then do not come in step.
+static bool reads_in_turn(const struct lag_sum *sum)
+{
+    return sum->lagging.partitions > 1 && sum->lagging.read_per_hour > 0 &&
+           (double)sum->turns.longest_ms > larger(2 * (double)sum->turns.shortest_ms, CLOSE_MS);
+}
+
+// The rates that are least in the group's favour. One that reads in turn does at least what it has done in
+// one partition, and that must do for the writes to all of them.
+static struct lag_part least_gain(const struct lag_sum *sum)
+{
+    struct lag_part part = sum->lagging;
+    if (reads_in_turn(sum)) {
+        part.read_per_hour = sum->turns.fastest_per_hour;
+        part.written_per_hour = sum->measured.written_per_hour;
+    }
+    part.written_per_hour = add_figure(part.written_per_hour, sum->gaps_written_per_hour);
+    return part;
 }
 
 // Only the partitions that lag are compared, so that busy ones which keep up do not drown them.
@@ -189,10 +228,13 @@ static enum outlook outlook_of(const struct lag_sum *sum)
         return OUTLOOK_NOT_READING;
     if (read < 0 || written < 0)
         return OUTLOOK_UNKNOWN;
-    if (read > written * NOISE)
+    const struct lag_part least = least_gain(sum);
+    if (least.written_per_hour >= 0 && (double)least.read_per_hour > (double)least.written_per_hour * NOISE)
         return OUTLOOK_CATCHING_UP;
-    if (sum->worst == PACE_UNCLEAR)
+    if (sum->worst == PACE_UNCLEAR || read > written * NOISE)
         return OUTLOOK_UNKNOWN;
+    if (reads_in_turn(sum))
+        return written > read * TURNS_NOISE ? OUTLOOK_FALLING_BEHIND : OUTLOOK_UNKNOWN;
     return written > read * NOISE ? OUTLOOK_FALLING_BEHIND : OUTLOOK_NOT_GAINING;
 }
 
@@ -200,8 +242,18 @@ static int64_t catch_up_ms(const struct lag_sum *sum, enum outlook outlook)
 {
     if (outlook != OUTLOOK_CATCHING_UP)
         return outlook == OUTLOOK_CAUGHT_UP || outlook == OUTLOOK_KEEPING_UP ? 0 : -1;
-    double gain = (double)(sum->lagging.read_per_hour - sum->lagging.written_per_hour);
+    const struct lag_part least = least_gain(sum);
+    double gain = (double)(least.read_per_hour - least.written_per_hour);
     return (int64_t)smaller((double)sum->lagging.lag * HOUR_MS / gain + 0.5, FIGURE_MAX);
+}
+
+// Where the rates do not add up, this is the bound that has decided the outlook, if one has.
+static int64_t read_per_hour(const struct lag_sum *sum, enum outlook outlook)
+{
+    int64_t fastest = sum->turns.fastest_per_hour;
+    if (!reads_in_turn(sum) || fastest == sum->measured.read_per_hour || outlook == OUTLOOK_FALLING_BEHIND)
+        return sum->measured.read_per_hour;
+    return outlook == OUTLOOK_CATCHING_UP ? fastest : -1;
 }
 
 struct consumer_lag consumer_lag_judge(const struct lag_sum *sum)
@@ -215,7 +267,7 @@ struct consumer_lag consumer_lag_judge(const struct lag_sum *sum)
                                  .unanswered = sum->unanswered,
                                  .uncommitted = sum->uncommitted,
                                  .abandoned = sum->abandoned,
-                                 .read_per_hour = has_rates ? sum->measured.read_per_hour : -1,
+                                 .read_per_hour = has_rates ? read_per_hour(sum, outlook) : -1,
                                  .written_per_hour = has_rates ? sum->measured.written_per_hour : -1,
                                  .outlook = outlook,
                                  .catch_up_ms = catch_up_ms(sum, outlook)};

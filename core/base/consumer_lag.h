@@ -51,13 +51,19 @@ struct lag_sum {
     int64_t lag_ms; // the largest among `timed` partitions
     int64_t timed;
     enum lag_pace worst;
-    int64_t moving; // partitions in which the group advances and keeps up
-    int64_t busy;   // lagging partitions that it may be working off
-    bool has_gaps;  // a topic has partitions with a commit, and others with records and without one
+    struct {
+        int64_t fastest_per_hour;
+        int64_t shortest_ms, longest_ms; // commit intervals; the second also covers the commits' ages
+    } turns;                             // of the lagging partitions
+    int64_t moving;                      // partitions in which the group advances and keeps up
+    int64_t busy;                        // lagging partitions that it may be working off
+    bool has_gaps; // a topic has partitions with a commit, and others with records and without one
+    int64_t gaps_written_per_hour; // to the latter
     struct {
         struct slice name;
         int64_t committed, uncommitted;
-    } topic; // that was added last
+        int64_t written_per_hour; // to those without a commit, unless it is in `gaps_written_per_hour`
+    } topic;                      // that was added last
 };
 
 // From OUTLOOK_NOT_GAINING on, they ask for action.

@@ -251,8 +251,10 @@ static int add_uncommitted(struct group_client *g, struct group_batch batch, con
     int status = group_list_offsets(
         g, missing, &(struct offsets_query){.into = "start_offset", .timestamp = OFFSET_EARLIEST});
     if (status == ADMIN_OK)
-        status = group_list_offsets(
-            g, missing, &(struct offsets_query){.into = "end_offset", .timestamp = OFFSET_LATEST});
+        status = group_list_offsets(g, missing,
+                                    &(struct offsets_query){.into = "end_offset",
+                                                            .rate_into = "written_per_hour",
+                                                            .timestamp = OFFSET_LATEST});
     for (size_t i = 0; i < batch.count; i++) {
         json_t *uncommitted = json_array();
         for (size_t k = 0; (row = json_array_get(json_array_get(lists, i), k)); k++) {
@@ -294,8 +296,10 @@ static void judge(const struct group_entry *e, const json_t *existing)
         for (const json_t *p;
              (p = field_at(e->summary, "uncommitted", next)) && strcmp(field_text(p, "topic"), topic) == 0;
              next++)
-            consumer_lag_add(&sum,
-                             &(struct partition_lag){.topic = facts.topic, .position = LAG_UNCOMMITTED});
+            consumer_lag_add(
+                &sum, &(struct partition_lag){.topic = facts.topic,
+                                              .position = LAG_UNCOMMITTED,
+                                              .written_per_hour = field_number(p, "written_per_hour")});
         if (is_abandoned(row) &&
             (i == 0 || strcmp(field_text(json_array_get(e->rows, i - 1), "topic"), topic) != 0))
             json_array_append_new(abandoned, json_string(topic));
@@ -383,6 +387,10 @@ void groups_add_lag(struct group_client *g, struct group_batch batch)
         count_members(e);
         date_rebalances(e->summary);
     }
+    json_t *row;
+    for (size_t i = 0; i < batch.count; i++) // only now, since the groups share these rows
+        for (size_t k = 0; (row = field_at(batch.at[i]->summary, "uncommitted", k)); k++)
+            json_object_del(row, "written_per_hour");
 }
 
 // A refusal is left to the change itself, which names the right that it needs.

@@ -197,6 +197,41 @@ static void a_partition_that_waits_for_its_turn_is_not_stuck(void **state)
     assert_true(is_stuck_beside(stopped(5, 100), steady(5, 1, 0), 0));
 }
 
+static void the_rates_of_partitions_that_are_read_in_turn_are_not_added(void **state)
+{
+    static const struct {
+        int64_t before, now; // records a second, against 20 that are written
+        enum outlook outlook;
+        int64_t shown;
+    } cases[] = {{15, 15, OUTLOOK_UNKNOWN, -1},
+                 {12, 4, OUTLOOK_UNKNOWN, -1},
+                 {40, 40, OUTLOOK_CATCHING_UP, 40 * PER_SECOND},
+                 {4, 4, OUTLOOK_FALLING_BEHIND, 8 * PER_SECOND}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct partition_lag before = steady(5, 20, 500);
+        struct partition_lag now = steady(50, 1, 500);
+        before.read_per_hour = cases[i].before * PER_SECOND;
+        now.read_per_hour = cases[i].now * PER_SECOND;
+        assert_int_equal(judge_both(before, now).outlook, cases[i].outlook);
+        assert_int_equal(judge_both(before, now).read_per_hour, cases[i].shown);
+    }
+    struct partition_lag p = steady(5, 1, 500); // side by side
+    p.read_per_hour = 15 * PER_SECOND;
+    assert_int_equal(judge_both(p, p).outlook, OUTLOOK_CATCHING_UP);
+}
+
+static void a_group_must_also_outrun_the_writes_where_it_has_no_commit_yet(void **state)
+{
+    struct partition_lag p = steady(5, 1, 500);
+    struct partition_lag unread = placed("orders", LAG_UNCOMMITTED);
+    p.read_per_hour = 15 * PER_SECOND;
+    unread.written_per_hour = 10 * PER_SECOND;
+    assert_int_equal(judge_both(p, unread).outlook, OUTLOOK_UNKNOWN);
+    assert_int_equal(judge_both(unread, p).outlook, OUTLOOK_UNKNOWN);
+    unread.topic = SLICE_LIT("changelog");
+    assert_int_equal(judge_both(unread, p).outlook, OUTLOOK_CATCHING_UP);
+}
+
 static void the_largest_offsets_do_not_overflow(void **state)
 {
     struct partition_lag p = steady(5, 0, 500);
@@ -219,6 +254,8 @@ TEST_GROUP("consumer_lag")
         cmocka_unit_test(only_a_silent_leader_hides_the_outlook),
         cmocka_unit_test(the_time_lag_is_at_least_the_wait),
         cmocka_unit_test(a_partition_that_waits_for_its_turn_is_not_stuck),
+        cmocka_unit_test(the_rates_of_partitions_that_are_read_in_turn_are_not_added),
+        cmocka_unit_test(a_group_must_also_outrun_the_writes_where_it_has_no_commit_yet),
         cmocka_unit_test(the_largest_offsets_do_not_overflow),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
