@@ -50,7 +50,7 @@ def test_a_stuck_partition_comes_with_the_command_that_shows_its_record(brokers)
     stand(brokers, "dispatch", "shipments", 1)
     until("the group", lambda: monitoring.rows(brokers[1], "groups", group="dispatch"))
     assert "not reading" not in piped(brokers, "groups describe dispatch --wide").stdout  # old timestamps prove nothing
-    kraft.wait_for("a standstill", lambda: monitoring.rows(brokers[1], "groups", group="dispatch")[0]["outlook"] == "not reading", timeout=90)
+    kraft.wait_for("a standstill", lambda: monitoring.rows(brokers[1], "groups", group="dispatch")[0]["outlook"] == "not reading", seconds=90, step=1)
     assert not piped(brokers, "groups describe dispatch").stderr
     stand(brokers, "dispatch", "shipments", 2, partitions=1)
     assert not piped(brokers, "groups describe dispatch").stderr  # the other partition may wait for its turn

@@ -52,7 +52,7 @@ def test_a_group_at_the_last_marker_has_caught_up(node):
 
 def test_records_of_the_future_have_a_time_lag(node):
     fill(node, "ahead", 0)
-    replicated.Brokers([node]).produce("ahead", wire.batch([b"v"], timestamp=int(time.time() + 1800) * 1000))
+    replicated.Brokers([node]).produce("ahead", wire.batch([b"v"], time=int(time.time() + 1800) * 1000))
     monitoring.commit([node], "stopped", "ahead", 0)
     until("the command", lambda: consumers.describe(node.address, "stopped")["lag_ms"] >= 1000)
     until("the metric", lambda: sum(Metrics(node).values("kraft_consumer_group_lag_seconds", group="stopped")) >= 1)

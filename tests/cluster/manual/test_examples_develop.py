@@ -58,6 +58,8 @@ def test_a_lagging_group(site):
     site.produce('mail', wire.batch([b'mail'] * 20000, time=int(time.time() - 1000) * 1000))
     site[1].stop()  # so that the backlog is not in the rate of writing
     site[1].start()
+    site.admin('groups reset-offsets other --topic mail --to-earliest')
+    kraft.wait_for('a backlog', lambda: 'not reading' in site.admin('groups describe other --wide').stdout, 90, 1)  # by the leader's clock
     port = group_wire.coordinator(site.nodes, 'mailer').port
     with Mailer(port, 'mailer') as first, Mailer(port, 'mailer') as second:
         first.join_alone()
