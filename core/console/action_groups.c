@@ -2,8 +2,8 @@
 // The actions that reset and delete a group.
 //
 // A reset finds the coordinator, reads the group's offsets, asks the leaders where the logs start and end and
-// for the offsets at a time, and commits. A dry run stops before the commit. group_reset_decide has the
-// rules.
+// for the offsets at a time, then for the epochs at the new offsets, and commits. A dry run stops before the
+// commit. group_reset_decide has the rules.
 #include <stdlib.h>
 
 #include "core/impact/group_reset.h"
@@ -11,6 +11,8 @@
 #include "core/console/action.h"
 #include "core/console/reading.h"
 #include "core/monitor/reply.h"
+#include "core/protocol/gen/list_offsets_request.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/security/audit.h"
 #include "core/security/authorize.h"
 
@@ -25,8 +27,8 @@ enum bound { AT_START, AT_END, AT_TIME, BOUNDS };
 struct move {
     const struct image_topic *topic;
     partition_id index;
-    log_offset committed, bounds[BOUNDS], to; // UNKNOWN: none
-    json_int_t committed_epoch, end_epoch;    // leader epochs; UNKNOWN: none
+    log_offset committed, bounds[BOUNDS], to;            // UNKNOWN: none
+    json_int_t committed_epoch, end_epoch, record_epoch; // leader epochs; UNKNOWN: none
 };
 
 struct reset {
@@ -180,7 +182,8 @@ static struct reset_decision decide(const struct action *a, const struct move *m
                                       .end = m->bounds[AT_END],
                                       .at_time = m->bounds[AT_TIME],
                                       .committed_epoch = m->committed_epoch,
-                                      .end_epoch = m->end_epoch};
+                                      .end_epoch = m->end_epoch,
+                                      .record_epoch = m->record_epoch};
     return group_reset_decide(&order, &facts);
 }
 
@@ -209,6 +212,63 @@ static void commit(struct action *a)
         action_then(a, report_moves);
 }
 
+static void take_epochs(struct action *a)
+{
+    const json_t *response, *topic, *p;
+    for (size_t n = 0; (response = json_array_get(a->responses, n)); n++)
+        for (size_t i = 0; (topic = json_item(response, "topics", i)); i++)
+            for (size_t k = 0; (p = json_item(topic, "partitions", k)); k++) {
+                struct move *m = find_move(a->state, topic_of(a, topic, "name"), p);
+                if (m && json_number_of(p, "offset") >= decide(a, m).search_from)
+                    m->record_epoch = json_number_of(p, "leaderEpoch");
+            }
+    a->ignores_failures = false;
+    a->failure.status = 0;
+    commit(a);
+}
+
+// Asks the leader for the first record from each `search_from` on.
+static void search_epochs(struct action *a, broker_id leader)
+{
+    const struct reset *r = a->state;
+    size_t count = 0;
+    for (const struct move *m = r->moves; m < r->moves + r->count; m++)
+        count += topic_partition(m->topic, m->index)->leader == leader;
+    struct kp_list_offsets_request *q = arena_zalloc(&a->arena, sizeof *q);
+    struct kp_list_offsets_request_list_offsets_topic *t = NULL;
+    struct kp_list_offsets_request_list_offsets_partition *p =
+        arena_zalloc(&a->arena, (count + 1) * sizeof *p);
+    q->replica_id = -1;
+    q->topics = arena_zalloc(&a->arena, (count + 1) * sizeof *t);
+    for (const struct move *m = r->moves; m < r->moves + r->count; m++) {
+        const struct reset_decision d = decide(a, m);
+        if (topic_partition(m->topic, m->index)->leader != leader || d.offset == m->bounds[AT_END])
+            continue;
+        if (!t || !slice_equal(t->name, topic_name(m->topic))) {
+            t = &q->topics[q->topics_count++];
+            t->name = topic_name(m->topic);
+            t->partitions = p;
+        }
+        t->partitions_count++;
+        p->partition_index = m->index;
+        p->current_leader_epoch = -1;
+        kp_tag_add_search_from_offset(&p->unknown_tags, d.search_from, &a->arena);
+        p++;
+    }
+    if (t)
+        action_send(a, leader, KP_API_LIST_OFFSETS, 7, q);
+}
+
+static void ask_for_epochs(struct action *a)
+{
+    const struct reset *r = a->state;
+    for (const struct image_broker *b = NULL;
+         !r->share && !a->dry_run && (b = image_broker_next(a->image, b));)
+        search_epochs(a, b->id);
+    a->ignores_failures = true; // an offset can do without an epoch
+    action_then(a, take_epochs);
+}
+
 static void ask_leaders(struct action *a);
 
 static void take_bounds(struct action *a)
@@ -232,7 +292,7 @@ static void take_bounds(struct action *a)
     if (++r->asked < (r->target == RESET_TIME ? BOUNDS : AT_TIME))
         ask_leaders(a);
     else
-        commit(a);
+        ask_for_epochs(a);
 }
 
 static void ask_leaders(struct action *a)
@@ -307,7 +367,7 @@ static void list_topic(struct action *a, struct reset *r, const struct image_top
     partition_id *left_out = arena_alloc(&a->arena, ((size_t)count + 1) * sizeof *left_out);
     size_t left_out_count = 0;
     for (partition_id i = 0; i < count; i++) {
-        struct move m = {t, i, UNKNOWN, {UNKNOWN, UNKNOWN, UNKNOWN}, UNKNOWN, UNKNOWN, UNKNOWN};
+        struct move m = {t, i, UNKNOWN, {UNKNOWN, UNKNOWN, UNKNOWN}, UNKNOWN, UNKNOWN, UNKNOWN, UNKNOWN};
         if (commit_of[i])
             take_commit(r, &m, commit_of[i]);
         if (decide(a, &m).verdict == RESET_STAYS_UNCOMMITTED)

@@ -64,19 +64,30 @@ static log_offset wanted_offset(const struct reset_order *order, const struct re
     return f->end;
 }
 
+// Consumers and brokers find a truncation by the epoch, so a commit should have one. But librdkafka compares
+// epochs before offsets, and commits nothing while it reads records of an earlier epoch than the stored one.
+// So it is the epoch of the record before the offset, or none.
+static int64_t epoch_of(const struct reset_order *order, const struct reset_facts *f, log_offset offset)
+{
+    int64_t epoch = offset == f->end ? f->end_epoch : f->record_epoch;
+    // An offset that follows from the old one may lie behind a truncation that nobody has noticed yet; any
+    // other belongs to the log as it is now.
+    bool follows_old =
+        (order->target == RESET_CURRENT || order->target == RESET_SHIFT) && offset <= f->committed;
+    if (!follows_old || f->committed_epoch < 0)
+        return epoch;
+    if (epoch < 0 && offset == f->committed)
+        return f->committed_epoch;
+    return f->committed_epoch < epoch ? f->committed_epoch : epoch;
+}
+
 struct reset_decision group_reset_decide(const struct reset_order *order, const struct reset_facts *facts)
 {
-    struct reset_decision d = {.verdict = verdict_of(order, facts),
-                               .wanted = wanted_offset(order, facts),
-                               .epoch = facts->end_epoch};
+    struct reset_decision d = {.verdict = verdict_of(order, facts), .wanted = wanted_offset(order, facts)};
     d.offset = d.wanted > facts->end ? facts->end : d.wanted;
     d.offset = d.offset < facts->start ? facts->start : d.offset;
-    // Consumers find a truncation by the epoch. An offset that follows from the old one may lie behind a
-    // truncation that nobody has noticed yet; any other belongs to the log as it is now.
-    bool follows_old =
-        (order->target == RESET_CURRENT || order->target == RESET_SHIFT) && d.offset <= facts->committed;
-    if (follows_old && facts->committed_epoch >= 0 && facts->committed_epoch < d.epoch)
-        d.epoch = facts->committed_epoch;
+    d.search_from = d.offset > facts->start ? d.offset - 1 : d.offset;
+    d.epoch = epoch_of(order, facts, d.offset);
     return d;
 }
 

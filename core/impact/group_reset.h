@@ -22,6 +22,7 @@ struct reset_facts {
     log_offset committed, start, end;
     log_offset at_time; // of the first record from the time on
     int64_t committed_epoch, end_epoch;
+    int64_t record_epoch; // of the first record from the decision's `search_from` on
 };
 
 struct reset_decision {
@@ -34,8 +35,9 @@ struct reset_decision {
         RESET_LACKS_COMMIT,      // there is nothing to shift, which refuses the whole reset
     } verdict;
     log_offset wanted;
-    log_offset offset; // the nearest to that within the log
-    int64_t epoch;     // to commit with it
+    log_offset offset;      // the nearest to that within the log
+    log_offset search_from; // for `record_epoch`, which only `epoch` depends on
+    int64_t epoch;          // to commit with it
 };
 
 struct reset_decision group_reset_decide(const struct reset_order *order, const struct reset_facts *facts);

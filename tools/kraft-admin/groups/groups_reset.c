@@ -202,7 +202,8 @@ static struct reset_decision decide(const struct reset *r, const json_t *row, bo
                                       .end = field_number(row, "end_offset"),
                                       .at_time = field_number(row, "new_offset"),
                                       .committed_epoch = field_number(current, "committed_epoch"),
-                                      .end_epoch = field_number(row, "new_epoch")};
+                                      .end_epoch = field_number(row, "new_epoch"),
+                                      .record_epoch = field_number(row, "record_epoch")};
     return group_reset_decide(&order, &facts);
 }
 
@@ -288,6 +289,9 @@ static int plan_row(const struct reset *r, json_t *row)
     json_object_set_new(row, "new_offset", json_integer(offset));
     json_object_set_new(row, "new_epoch", json_integer(d.epoch));
     json_object_del(row, "committed_epoch");
+    json_object_del(row, "search_from");
+    json_object_del(row, "record_time");
+    json_object_del(row, "record_epoch");
     json_object_del(row, "lag");
     return ADMIN_OK;
 }
@@ -301,6 +305,22 @@ static int read_committed_offsets(struct reset *r)
     if (status)
         return status;
     return g->share ? share_group_offsets(g, &r->committed) : group_committed_epochs(g, &r->committed);
+}
+
+// The reset does without those that it does not get.
+static int find_record_epochs(const struct reset *r)
+{
+    json_t *rows = group_hold(r->g, json_array());
+    for (void *it = json_object_iter(r->plan); it; it = json_object_iter_next(r->plan, it)) {
+        json_t *row = json_object_iter_value(it);
+        const struct reset_decision d = decide(r, row, false);
+        json_object_set_new(row, "search_from", json_integer(d.search_from));
+        if (d.offset < field_number(row, "end_offset"))
+            json_array_append(rows, row);
+    }
+    return group_list_offsets(
+        r->g, rows,
+        &(struct offsets_query){.into = "record_time", .epoch_into = "record_epoch", .from = "search_from"});
 }
 
 static int plan(struct reset *r)
@@ -318,6 +338,8 @@ static int plan(struct reset *r)
     bool by_time = r->kind == TO_DATETIME || r->kind == BY_DURATION;
     for (int i = 0; status == ADMIN_OK && i < 2 + by_time; i++)
         status = group_list_offsets(g, r->plan, &queries[i]);
+    if (status == ADMIN_OK && !g->share)
+        status = find_record_epochs(r);
     for (void *it = json_object_iter(r->plan); it && status == ADMIN_OK;
          it = json_object_iter_next(r->plan, it))
         status = plan_row(r, json_object_iter_value(it));

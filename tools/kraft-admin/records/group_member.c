@@ -140,15 +140,22 @@ static void resume(struct group_client *g, json_t *row, const json_t *commit)
 {
     json_int_t offset = field_number(commit, "committed_offset");
     json_int_t epoch = field_number(commit, "committed_epoch");
+    // librdkafka commits nothing while it reads records of an earlier epoch than the stored one. So the
+    // leader's epoch, which would be committed later, is kept only at the end.
+    json_int_t end = field_number(row, "end_offset");
+    json_int_t end_epoch = field_number(row, "end_epoch");
+    if (field_number(row, "new_offset") < end &&
+        field_number(row, "new_offset") > field_number(row, "start_offset"))
+        json_object_set_new(row, "new_epoch", json_integer(-1));
     if (offset < 0)
         return;
-    if (epoch > field_number(row, "end_epoch")) // it was copied from another log
+    if (epoch > end_epoch) // it was copied from another log
         epoch = -1;
-    if (offset >= field_number(row, "start_offset") &&
-        (epoch >= 0 || offset <= field_number(row, "end_offset")))
-        json_object_update_new(row, json_pack("{s:I, s:I, s:b}", "new_offset", offset, "new_epoch",
-                                              epoch >= 0 ? epoch : field_number(row, "end_epoch"), "resumed",
-                                              true));
+    if (epoch < 0 && offset == end)
+        epoch = end_epoch;
+    if (offset >= field_number(row, "start_offset") && (epoch >= 0 || offset <= end))
+        json_object_update_new(
+            row, json_pack("{s:I, s:I, s:b}", "new_offset", offset, "new_epoch", epoch, "resumed", true));
     else
         (void)admin_refused(g->a, "%s-%lld: committed offset %lld is outside the log, starting at %lld",
                             field_text(row, "topic"), field_number(row, "partition"), offset,

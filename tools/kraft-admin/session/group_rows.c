@@ -219,7 +219,7 @@ static void take_offset(json_t *row, const struct kclient_offset *found, const s
         json_object_set_new(row, query->rate_into, json_integer(found->per_hour));
     if (query->wait_into)
         json_object_set_new(row, query->wait_into, json_integer(found->waited_ms));
-    if (query->epoch_into)
+    if (query->epoch_into && (!query->from || found->offset >= found->from))
         json_object_set_new(row, query->epoch_into, json_integer(found->epoch));
 }
 
