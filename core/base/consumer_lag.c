@@ -133,6 +133,12 @@ static void add_to_part(struct lag_part *part, const struct partition_lag *p)
     part->written_per_hour = add_figure(part->written_per_hour, p->written_per_hour);
 }
 
+// The earliest that the next commit may follow. Intervals are rounded up to seconds, and vary a little.
+static double earliest_commit_ms(int64_t interval_ms)
+{
+    return larger((double)interval_ms - 1500, 1000);
+}
+
 static void add_lagging(struct lag_sum *sum, const struct partition_lag *p)
 {
     int64_t longest_ms = p->commit_age_ms > p->commit_interval_ms ? p->commit_age_ms : p->commit_interval_ms;
@@ -142,6 +148,12 @@ static void add_lagging(struct lag_sum *sum, const struct partition_lag *p)
         sum->turns.longest_ms = longest_ms;
     if (p->read_per_hour > sum->turns.fastest_per_hour)
         sum->turns.fastest_per_hour = p->read_per_hour;
+    if ((double)p->commit_age_ms < earliest_commit_ms(p->commit_interval_ms))
+        sum->turns.fresh_per_hour = add_figure(sum->turns.fresh_per_hour, p->read_per_hour);
+    if (sum->lagging.partitions == 0 || p->commit_age_ms < sum->turns.newest_ms)
+        sum->turns.newest_ms = p->commit_age_ms;
+    if (p->commit_age_ms > sum->turns.oldest_ms)
+        sum->turns.oldest_ms = p->commit_age_ms;
     add_to_part(&sum->lagging, p);
 }
 
@@ -210,6 +222,12 @@ static struct lag_part least_gain(const struct lag_sum *sum)
     if (reads_in_turn(sum)) {
         part.read_per_hour = sum->turns.fastest_per_hour;
         part.written_per_hour = sum->measured.written_per_hour;
+    } else if ((double)sum->turns.oldest_ms - (double)sum->turns.newest_ms >=
+               earliest_commit_ms(sum->turns.shortest_ms)) {
+        // A commit has passed a partition by, so the consumer may just have left it.
+        part.read_per_hour = sum->turns.fresh_per_hour > sum->turns.fastest_per_hour
+                                 ? sum->turns.fresh_per_hour
+                                 : sum->turns.fastest_per_hour;
     }
     part.written_per_hour = add_figure(part.written_per_hour, sum->gaps_written_per_hour);
     return part;

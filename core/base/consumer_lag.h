@@ -53,6 +53,8 @@ struct lag_sum {
     enum lag_pace worst;
     struct {
         int64_t fastest_per_hour;
+        int64_t fresh_per_hour;          // of those whose next commit is not due
+        int64_t newest_ms, oldest_ms;    // ages of commits
         int64_t shortest_ms, longest_ms; // commit intervals; the second also covers the commits' ages
     } turns;                             // of the lagging partitions
     int64_t moving;                      // partitions in which the group advances and keeps up

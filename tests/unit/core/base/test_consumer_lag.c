@@ -218,6 +218,10 @@ static void the_rates_of_partitions_that_are_read_in_turn_are_not_added(void **s
     struct partition_lag p = steady(5, 1, 500); // side by side
     p.read_per_hour = 15 * PER_SECOND;
     assert_int_equal(judge_both(p, p).outlook, OUTLOOK_CATCHING_UP);
+    struct partition_lag left = p; // for a partition that has just had its first two commits
+    left.commit_age_ms += 5 * SECOND;
+    left.commit_interval_ms = p.commit_interval_ms = 6 * SECOND;
+    assert_int_equal(judge_both(left, p).outlook, OUTLOOK_UNKNOWN);
 }
 
 static void a_group_must_also_outrun_the_writes_where_it_has_no_commit_yet(void **state)
