@@ -19,7 +19,8 @@ def history(node):
 
 
 def cutoff_files(node):
-    return sorted(path.parent.name for path in pathlib.Path(node.data).glob('*/*.cutoff'))
+    """The logs that have any. A tail may be saved in several files."""
+    return sorted({path.parent.name for path in pathlib.Path(node.data).glob('*/*.cutoff')})
 
 
 def idempotent(sequence, value):

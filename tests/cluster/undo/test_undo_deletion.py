@@ -230,10 +230,10 @@ def test_the_only_replica_has_missed_the_whole_life_of_its_topic(cluster):
     assert_healthy(brokers)
 
 
-def test_a_log_that_an_undo_has_not_reached_is_not_kept_as_empty(cluster):
+def test_a_log_that_an_undo_has_not_reached_is_kept_for_the_next_deletion(cluster):
     brokers = replicated.start(cluster, 2, extra=SETTINGS)
     brokers.create_topic(TOPIC, [[12]])
-    write(brokers)
+    written = write(brokers)
     first = delete(brokers)
     brokers[12].signal(signal.SIGSTOP)
     assert guarded.Connection(brokers[11].port).ask('AlterHistory', 0, {'id': int(first), 'action': 0, 'name': None})['errorCode'] == 0
@@ -241,7 +241,8 @@ def test_a_log_that_an_undo_has_not_reached_is_not_kept_as_empty(cluster):
     delete_through(brokers[11])
     brokers[12].kill()
     brokers[12].start()
-    kraft.wait_for('the end of the second entry', lambda: entry_of(brokers, TOPIC)['state'] == 'gone')
+    admin(brokers, 'undo', entry_of(brokers, TOPIC)['id'])
+    assert replicated.log_bytes(brokers[12].data, TOPIC) == written
 
 
 def test_an_internal_topic_is_not_kept(cluster):
