@@ -202,8 +202,12 @@ def test_a_tiered_topic_comes_back_tiered_where_there_is_a_store(backup, source,
     described = site.admin('topics', 'describe', 'kept').stdout
     assert all(config in described for config in ('remote.storage.enable=true', 'local.retention.bytes=5000', 'local.retention.ms=86400000'))
     assert 'left out' not in backup.said
-    backup.run('restore', 'kept', '--at', 'newest', '--as', 'brief', '-c', 'retention.ms=1h', '--dry-run', status=1)
-    assert 'local.retention.ms' in backup.said
+    for config, reason in ('retention.ms=1h', 'local.retention.ms'), ('retention.bytes=4000', 'local.retention.bytes'), ('cleanup.policy=compact', 'compacted'):
+        name = backup.restore('kept', '--at', 'newest', '-c', config)
+        assert backup.said.count('tiered storage are left out') == 1 and reason in backup.said
+        assert site.values(name) == ['a', 'b'] and 'remote.' not in site.admin('topics', 'describe', name).stdout
+    backup.run('restore', 'kept', '--at', 'newest', '--as', 'wrong', '-c', 'min.insync.replicas=0', status=1)
+    assert 'left out' not in backup.said
     with kraft.Cluster() as other:
         backup.site = plain = sites.Site([other.single(extra=dict(sites.SINGLE))])
         backup.run('restore', '--at', 'newest')

@@ -23,7 +23,8 @@ struct job {
     struct restore_run run;
     json_t *configs; // to create it with
     enum backup_restore_phase phase;
-    int64_t forks_sum; // as in RestoreBackup
+    int64_t forks_sum;          // as in RestoreBackup
+    struct errmsg tier_refusal; // why the backup's configs for tiered storage are left out; mostly empty
 };
 
 // ---- configs
@@ -31,6 +32,29 @@ struct job {
 static bool needs_store(const char *key)
 {
     return strncmp(key, "remote.", strlen("remote.")) == 0 || strncmp(key, "local.", strlen("local.")) == 0;
+}
+
+static bool is_inherited_for_tier(const struct job *j, const char *key)
+{
+    return needs_store(key) && !json_object_get(j->r->given, key);
+}
+
+static bool inherits_tier(const struct job *j)
+{
+    for (void *it = json_object_iter(j->configs); it; it = json_object_iter_next(j->configs, it))
+        if (is_inherited_for_tier(j, json_object_iter_key(it)))
+            return true;
+    return false;
+}
+
+static void leave_out_tier(struct job *j)
+{
+    json_t *others = json_object();
+    for (void *it = json_object_iter(j->configs); it; it = json_object_iter_next(j->configs, it))
+        if (!is_inherited_for_tier(j, json_object_iter_key(it)))
+            json_object_set(others, json_object_iter_key(it), json_object_iter_value(it));
+    json_decref(j->configs);
+    j->configs = others;
 }
 
 static json_t *configs_for(const struct restore *r, const struct series *s)
@@ -70,7 +94,8 @@ static json_t *all_configs(const struct job *j, json_t *defaults)
 static void keep_defaults(const struct job *j, const json_t *effective)
 {
     json_t *defaults = j->run.series->defaults, *former = all_configs(j, defaults);
-    bool is_tiered = j->r->has_tier && live_topic_has_flag(former, TIER_ENABLE_KEY);
+    bool is_tiered =
+        j->r->has_tier && !j->tier_refusal.text[0] && live_topic_has_flag(former, TIER_ENABLE_KEY);
     json_decref(former);
     for (void *it = json_object_iter(defaults); it; it = json_object_iter_next(defaults, it)) {
         const char *name = json_object_iter_key(it);
@@ -139,6 +164,8 @@ static int check_retention(const struct job *j, const json_t *configs)
 
 enum step { STEP_VALIDATE, STEP_CREATE, STEP_FINISH };
 
+#define TIER_REFUSED (-1) // in place of a status: the backup's configs for tiered storage may be at fault
+
 static void fill_request(const struct job *j, enum step step, struct kp_restore_backup_request *q)
 {
     const struct series *s = j->run.series;
@@ -189,6 +216,10 @@ static int ask_controller(struct job *j, enum step step, json_t *effective)
         return admin_refused(a, "a restore needs a cluster whose nodes all run Kraft 0.5 or later");
     if (err != 0)
         return admin_failed(a, err);
+    if (r.error_code == KE_INVALID_CONFIG && step == STEP_VALIDATE && inherits_tier(j)) {
+        (void)err_set(&j->tier_refusal, ERR_INVALID, SLICE_FMT, SLICE_ARG(r.error_message));
+        return TIER_REFUSED;
+    }
     if (r.error_code != KE_NONE)
         return refuse_topic(j, &r);
     j->phase = (enum backup_restore_phase)r.phase;
@@ -199,6 +230,23 @@ static int ask_controller(struct job *j, enum step step, json_t *effective)
         json_object_set_new(effective, arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(r.configs[i].name)),
                             admin_text(r.configs[i].value));
     return ADMIN_OK;
+}
+
+// The backup's local retention may exceed the retention of --config or of this cluster, and a controller may
+// lack tiered storage. That must not keep the records away, so they then come back as without a store.
+static int validate(struct job *j, json_t *effective)
+{
+    int status = ask_controller(j, STEP_VALIDATE, effective);
+    if (status != TIER_REFUSED)
+        return status;
+    leave_out_tier(j);
+    status = ask_controller(j, STEP_VALIDATE, effective);
+    if (status == ADMIN_OK && j->r->pass != RESTORE_SNAPSHOT) // its check has warned
+        (void)admin_refused(j->a,
+                            "warning: %s: the backup's configs for tiered storage are left out, since the "
+                            "cluster refuses them: %s",
+                            j->run.series->topic, j->tier_refusal.text);
+    return status;
 }
 
 // ---- the brokers
@@ -385,25 +433,23 @@ static int check_for_snapshot(struct job *j, json_t *effective)
     struct admin *a = j->a;
     size_t validated = json_object_size(j->configs);
     keep_defaults(j, effective);
-    if (j->r->pass != RESTORE_SNAPSHOT_CHECK)
-        return ADMIN_OK;
+    // The defaults may contradict --config.
+    int status = json_object_size(j->configs) > validated ? validate(j, effective) : ADMIN_OK;
+    if (status != ADMIN_OK || j->r->pass != RESTORE_SNAPSHOT_CHECK)
+        return status;
     j->r->has_retention |= has_retention(j);
     if (j->phase == BACKUP_RESTORE_NONE && !args_flag(&a->args, "dry-run")) // while the listing runs
         read_ahead_begin(j->run.reads, j->run.series);
     claim_room(j, effective);
-    int status = check_snapshot_files(j);
-    if (status == ADMIN_OK && json_object_size(j->configs) > validated) // they may contradict --config
-        status = ask_controller(j, STEP_VALIDATE, NULL);
-    if (status != ADMIN_OK)
-        return status;
-    return positions_check(a, j->run.series);
+    status = check_snapshot_files(j);
+    return status != ADMIN_OK ? status : positions_check(a, j->run.series);
 }
 
 static int check(struct job *j)
 {
     struct admin *a = j->a;
     json_t *effective = json_object();
-    int status = ask_controller(j, STEP_VALIDATE, effective);
+    int status = validate(j, effective);
     if (status == ADMIN_OK && j->phase == BACKUP_RESTORE_FINISHED) {
         claim_room(j, effective);
         status = check_finished(j);
