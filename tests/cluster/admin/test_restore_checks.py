@@ -132,6 +132,25 @@ def test_so_is_one_with_a_damaged_manifest(cluster, tmp_path):
     assert results(backup.run('restore', '--at', taken[1], status=1)) == ['unreadable', 'restored']
 
 
+def test_so_is_one_that_lacks_a_shared_list_of_files(cluster, tmp_path):
+    site = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+    backup = Backup(site, tmp_path / 'backup')
+    filled(site, 'a', b'v')
+    site.create_topic('b', [[1]] * 40)
+    taken = [backup.run('create')[0]['snapshot']]
+    for index in range(40):
+        site.write('b', b'v', partition=index)
+    taken.append(backup.run('create')[0]['snapshot'])
+    shared, = backup.location.glob('_lists/*')
+    shared.unlink()
+    site.admin('topics', 'delete', 'a', 'b')
+    for options in (), ('--dry-run',), ('b',):
+        backup.run('restore', '--at', 'newest', *options, status=1)
+        assert f'{shared.name} is missing' in backup.said and f'all its files with --at {taken[0]}' in backup.said
+        assert_untouched(site)
+    assert results(backup.run('restore', '--at', taken[1], status=1))[-1] == 'unreadable'
+
+
 # ---- room
 
 def test_topics_that_fit_only_one_by_one_are_refused(backup, source, cluster, disk):
