@@ -671,10 +671,12 @@ log_offset partition_state_low_watermark(const struct partition_state *s)
 {
     log_offset low = s->log_start;
     for (int32_t i = 0; i < s->others_count; i++) {
-        bool counts = (s->others[i].eligible && !demotion_has_fault(s->others[i].demotion)) ||
-                      partition_state_in_maximal_isr(s, s->others[i].id);
-        if (counts && s->others[i].log_start < low) {
-            low = s->others[i].log_start;
+        const struct replica_progress *o = &s->others[i];
+        // A follower with a full disk may be unable to save its start, and would hold up every deletion.
+        // Outside the ISR it cannot be elected, so it is not waited for.
+        bool can_follow = o->eligible && !demotion_has_fault(o->demotion) && !o->disk_full;
+        if ((can_follow || partition_state_in_maximal_isr(s, o->id)) && o->log_start < low) {
+            low = o->log_start;
         }
     }
     return low;

@@ -268,6 +268,26 @@ def test_a_disk_that_turns_read_only_is_said_and_can_be_started_again(cluster):
 
 
 @pytest.mark.parametrize('disk', ['tmpfs'], indirect=True)
+def test_a_trim_does_not_wait_for_a_follower_that_has_no_room_to_save_it(cluster, disk):
+    leader = cluster.single(extra=dict(replicated.SETTINGS))
+    full = cluster.add(2, roles='broker', bootstrap=leader.bootstrap,
+                       extra={**replicated.SETTINGS, 'log.dirs': f'{disk.path}/data', 'metadata.log.dir': f'{cluster.root}/metadata2'})
+    full.format(cluster.cluster_id, '--no-initial-controllers')
+    brokers = replicated.Brokers([leader, full.start()])
+    brokers.create_topic('trimmed', [[1, 2]], {'min.insync.replicas': 1})
+    brokers.produce('trimmed', wire.batch([b'a', b'b', b'c']))
+    ballast = disk.fill()
+    os.link(f'{disk.path}/data/.kraft-reserve', f'{disk.path}/reserve')  # so giving it up frees nothing
+    brokers.produce('trimmed', wire.batch([b'v' * 500_000]))
+    brokers.wait_isr('trimmed', [1])
+    disk.fill()
+    kraft.admin(leader.address, 'topics', 'trim', 'trimmed', '-p', '0', '--before', '2', '--timeout', '15')
+    os.remove(ballast)
+    brokers.wait_isr('trimmed', [1, 2])
+    assert 'trimmed 0 2' in Path(disk.path, 'data/log-start-offset-checkpoint').read_text()
+
+
+@pytest.mark.parametrize('disk', ['tmpfs'], indirect=True)
 def test_a_broker_with_a_full_disk_gives_up_its_leaders_and_isrs_until_it_has_room(cluster, disk):
     settings = {**replicated.SETTINGS, 'replica.lag.time.max.ms': 600_000}
     other = cluster.single(extra=settings)
