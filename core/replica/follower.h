@@ -35,6 +35,7 @@ struct follower_position {
     int32_t record_bytes;        // the mean of its log for each offset; at least 1
     bool synced;                 // each append must be durable before the next fetch reports it
     bool all_remote;             // the store has all of its records, and its disk none
+    bool is_from_backup;         // its topic is being restored, or was
     enum remote_restart restart; // whether it should continue at the remote end instead
 
     // What compaction has done to its records (storage/log/log_reach.h).

@@ -69,6 +69,7 @@ static enum follow_result read_position(struct partition *p, struct follower_pos
     at->restart = partition_restart_locked(p);
     at->retention_ms = p->rules->log->cleanup_delete ? p->rules->log->retention_ms : -1;
     at->in_isr = partition_state_in_isr(&p->state, p->state.self);
+    at->is_from_backup = p->rules->is_from_backup;
     at->synced = p->rules->log->flush_messages == 1;
     enum throttle_kind throttle = THROTTLE_FOLLOWER;
     at->throttled = !at->in_isr && partition_throttle_locked(p, p->state.self, &throttle);

@@ -291,13 +291,13 @@ static void change_log(struct followed *e, const struct follower_action *a, stru
     }
 }
 
-// A mirror's copy leaves part of each disk to the other topics.
+// A mirror's copy leaves part of each disk to the other topics, and so does the restore of a backup.
 static bool is_copy_without_room(const struct followed *e, size_t bytes)
 {
     const struct image *image = e->fetcher->home->image;
     struct mirrored_topic origin;
-    if (bytes == 0 || mirror_count(image) == 0 || !mirrored_topic_of(image, e->key.topic_id, &origin) ||
-        origin.promoted)
+    bool may_be_copy = mirror_count(image) > 0 || e->at.is_from_backup; // saves the others a lookup
+    if (bytes == 0 || !may_be_copy || !mirrored_topic_of(image, e->key.topic_id, &origin) || origin.promoted)
         return false;
     struct log_dir *dir = atomic_load(&e->partition->dir);
     uint64_t free_bytes, total;
@@ -363,7 +363,8 @@ void followed__act(struct followed *e, const struct follower_action *a, struct e
     switch (a->step) {
     case FOLLOWER_APPEND:
         if (is_copy_without_room(e, a->records.len))
-            refuse_records(e, a, "the disk is nearly full, and the partition is a mirror's copy", why);
+            refuse_records(e, a, "the disk is nearly full, and a mirror or a restore fills the partition",
+                           why);
         else if (is_move_without_room(e, a->records))
             refuse_records(e, a, MOVE_WAITS, why);
         else

@@ -255,6 +255,29 @@ def test_a_tiered_topic_larger_than_the_disk_needs_no_retention_check_and_no_res
     assert site.offset(topic, sites.EARLIEST) == 3
 
 
+@pytest.mark.slow
+def test_a_follower_makes_room_for_a_restore_too(source, s3, cluster, disk, tmp_path):
+    backup = Backup(source, *in_bucket(s3, tmp_path))
+    large(source, 'followed', 24, TIERED | {'segment.bytes': 2 * MIB, 'min.insync.replicas': 2})
+    backup.create('followed')
+    (tmp_path / 'store').mkdir()
+    disks = {1: disk(64), 2: disk(64)}
+    backup.site = site = site_on(cluster, [disks[1]], [disks[2]], extra=sites.tiering(tmp_path / 'store') | OWN_TIMERS)
+    held = s3.hold(method='GET', pattern=r'\.log')
+    with backup.start('restore', '--at', 'newest', '--replication-factor', '2') as restore:
+        try:
+            sites.until('the topic', lambda: 'followed' in site.admin('topics', 'list').stdout)
+            follower = 3 - site.wait_leader('followed').id
+            disks[follower].fill(leave=20 * MIB)
+        finally:
+            held.release()
+        assert restore.wait(100) == 0
+    said = site[follower].log_tail(1000)
+    assert 'rule=room_for_restore' in said and 'no space left' not in said
+    site.wait_isr('followed', [1, 2])
+    assert site.batches('followed') == source.batches('followed')
+
+
 def test_the_pause_keeps_the_old_records_of_a_tiered_topic_but_not_on_the_disk(backup, source, cluster, tmp_path):
     source.create_topic('aged', [[1]], TIERED)
     source.produce('aged', wire.batch([b'a', b'b']))  # years old
