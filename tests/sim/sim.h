@@ -37,13 +37,16 @@ struct sim {
     uint64_t step;             // events of the world so far
     uint64_t clock_set_ms;     // when a wall clock last jumped; 0: never
     mono_us hung_timeout_us;   // when a client last gave up a new connection to a node with a stuck disk
-    uint32_t stateless_shares; // partitions, as bits, for which health has listed share_state_missing
-    bool calm;                 // faults are over: everything must be well soon
-    bool quiet;                // all clients have finished writing
-    bool rest;                 // all clients have left
-    struct sim_tally tally;    // of site 0, for both
-    FILE *trace;               // one line an event; NULL: the last lines are kept only
-    uint64_t counts[PLAN_KINDS_COUNT];  // events that were executed, by kind
+    struct sim_span {
+        mono_us from, to;
+    } blocked_waits[PLAN_CLIENTS_MAX]; // each client's last long wait at a broker that its slow disk blocks
+    uint32_t stateless_shares;         // partitions, as bits, for which health has listed share_state_missing
+    bool calm;                         // faults are over: everything must be well soon
+    bool quiet;                        // all clients have finished writing
+    bool rest;                         // all clients have left
+    struct sim_tally tally;            // of site 0, for both
+    FILE *trace;                       // one line an event; NULL: the last lines are kept only
+    uint64_t counts[PLAN_KINDS_COUNT]; // events that were executed, by kind
     uint64_t skipped[PLAN_KINDS_COUNT]; // that did not fit when their time came
 };
 

@@ -368,6 +368,14 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .ends = "two seconds after that connection has timed out",
             .row = "A client connects to a broker whose",
         },
+    [EXCUSE_BLOCKED_BROKER] =
+        {
+            .name = "blocked-broker",
+            .cause = "a request waits over a second at a demoted broker whose slow disk blocks its loops",
+            .scope = "the time in which that client must get on, which grows by its last such wait",
+            .ends = "with the answer or the timeout of that request",
+            .row = "A client asks a demoted broker whose",
+        },
     [EXCUSE_ONLY_BROKER] =
         {
             .name = "only-broker",

@@ -6,11 +6,14 @@
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/base/bytes.h"
+#include "core/metadata/demotion.h"
 #include "core/protocol/header.h"
+#include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/cluster/cluster.h"
 #include "tests/sim/world/world_priv.h"
 
 #define FRAME_BYTES_MAX (64u << 20)
+#define BLOCKED_US 1000000 // a longer wait for an answer is noted
 
 struct wire_call {
     struct wire_call *next;  // in the connection's list
@@ -101,6 +104,20 @@ static void note_told(const struct wire_call *call, const void *answer)
         sim_note(s, &n);
 }
 
+static void note_blocked_wait(const struct wire_call *call)
+{
+    const struct wire *w = call->conn->wire;
+    struct sim *s = w->sim;
+    struct sim_span wait = {call->sent_us, world_now(s->world)};
+    if (!s->plan->appends_block || wait.to - wait.from <= BLOCKED_US || w->client < 0 ||
+        w->client >= PLAN_CLIENTS_MAX)
+        return;
+    struct demotion demotion =
+        demotion_of(sim_committed(s), sim_cluster_node(s->cluster, call->conn->node)->id);
+    if (demotion_has_fault(demotion.state) && demotion.cause.resource == SLOW_DISK)
+        s->blocked_waits[w->client] = wait;
+}
+
 // `call` is off every list.
 static void finish(struct wire_call *call, enum wire_outcome outcome, const void *answer)
 {
@@ -108,6 +125,7 @@ static void finish(struct wire_call *call, enum wire_outcome outcome, const void
     node_timer_stop(w->loop, &call->timer);
     w->under_way--;
     note_outcome(call, outcome);
+    note_blocked_wait(call);
     call->q.done(call->q.data, outcome, answer);
     free_call(call);
 }

@@ -239,6 +239,8 @@ uint64_t run_faulty_nodes(struct run *r); // faulty_nodes.c: as bits by index
 void run_service_tick(struct run *r);
 void run_service_note(struct run *r, const struct sim_note *n);
 void run_service_waiting(struct run *r, const struct sim_note *n); // NOTE_WAITING
+// Whether a client that is late would be in time if its last wait at a blocked broker did not count.
+bool run_was_blocked(struct run *r, const struct sim_note *n, mono_us due);
 // slow.c: what a plan with latency_ms demands besides.
 bool run_slow_is_due(struct run *r, const struct ledger_partition *p); // `p` may be NULL
 void run_slow_tick(struct run *r);                                     // after run_service_tick

@@ -205,6 +205,15 @@ static mono_us awaited_second_log_until(struct run *r, const char *topic)
     return until;
 }
 
+bool run_was_blocked(struct run *r, const struct sim_note *n, mono_us due)
+{
+    if (n->client < 0 || n->client >= PLAN_CLIENTS_MAX)
+        return false;
+    struct sim_span wait = r->sim.blocked_waits[n->client];
+    return wait.from >= n->effort->since_us && world_now(r->sim.world) < due + (wait.to - wait.from) &&
+           sim_excused(&r->sim, EXCUSE_BLOCKED_BROKER);
+}
+
 void run_service_waiting(struct run *r, const struct sim_note *n)
 {
     mono_us now = world_now(r->sim.world), patience = RUN_DUE_US + run_client_timeout_us(r, n->client);
@@ -218,7 +227,7 @@ void run_service_waiting(struct run *r, const struct sim_note *n)
         n->effort->since_us = now;
     else if (now >= since + patience && now < awaited + patience && sim_excused(&r->sim, EXCUSE_SECOND_LOG))
         n->effort->since_us = awaited;
-    else if (now >= since + patience)
+    else if (now >= since + patience && !run_was_blocked(r, n, later(since, n->effort->since_us) + patience))
         sim_fail(
             &r->sim, "service-is-due",
             "client %d has tried for %llu ms to %s (%s-%d), which the faults have allowed for %llu ms; the "

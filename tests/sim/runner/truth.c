@@ -185,7 +185,8 @@ void run_truth_waiting(struct run *r, const struct sim_note *n)
     if ((n->topic && is_stopped(r, n->topic, n->partition)) || needs_a_copy(r, n) ||
         depends_on_a_problem(r, n))
         n->effort->named_us = now;
-    if (now < n->effort->named_us + run_client_timeout_us(r, n->client) + STUCK_US)
+    mono_us due = n->effort->named_us + run_client_timeout_us(r, n->client) + STUCK_US;
+    if (now < due || run_was_blocked(r, n, due))
         return;
     char partition[48] = "";
     if (n->topic)
