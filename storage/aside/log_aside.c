@@ -6,6 +6,8 @@
 #include <stdlib.h>
 
 #include "core/base/mem.h"
+#include "storage/aside/log_aside_fetch.h"
+#include "storage/format/partition_metadata.h"
 #include "storage/log/log_impl.h"
 
 struct scan {
@@ -123,6 +125,55 @@ int log_aside_list(struct log_dir *d, struct aside_list *out, struct errmsg *msg
     return rc ? err_set(msg, rc, "cannot list %s: %s", d->path, err_text(rc)) : 0;
 }
 
+static bool is_tail_name(const char *file)
+{
+    struct cutoff_name parsed;
+    return cutoff_name_parse(file, &parsed) && parsed.reason == ASIDE_TAIL;
+}
+
+static int note_tail(void *data, const char *file, bool is_dir)
+{
+    return is_tail_name(file) ? note_cutoff(data, file, is_dir) : 0;
+}
+
+// A tail needs the file that names its topic.
+static bool stays_with_tail(const char *file)
+{
+    return is_tail_name(file) || strcmp(file, PARTITION_METADATA_NAME) == 0;
+}
+
+static int find_other_file(void *data, const char *file, bool is_dir)
+{
+    return stays_with_tail(file) ? 0 : ERR_EXISTS;
+}
+
+void log_aside_split_tails(struct log_dir *d, struct aside_list *list, aside_topic_exists *exists,
+                           const void *data)
+{
+    for (size_t i = list->count; i-- > 0;) {
+        char path[LAYOUT_PATH_BYTES];
+        struct scan s = {.dir = d, .list = list, .folder = list->items[i].name};
+        size_t first = list->count;
+        struct uuid topic =
+            list->items[i].reason == ASIDE_STRAY ? log_aside_topic_id(d, &list->items[i]) : UUID_ZERO;
+        if (uuid_is_zero(topic) || !exists(data, topic))
+            continue;
+        log_dir__path(d, s.folder, path);
+        (void)d->fs->ops->list(d->fs, path, note_tail, &s);
+        struct aside_item *stray = &list->items[i];
+        for (struct aside_item *tail = list->items + first; tail < list->items + list->count; tail++) {
+            tail->tail_of = stray->tail_of = topic;
+            stray->bytes -= tail->bytes < stray->bytes ? tail->bytes : stray->bytes;
+        }
+        if (list->count > first && d->fs->ops->list(d->fs, path, find_other_file, NULL) == 0) {
+            mem_free(stray->name);
+            *stray = list->items[--list->count];
+        }
+    }
+    if (list->count > 0)
+        qsort(list->items, list->count, sizeof *list->items, compare_names);
+}
+
 void aside_list_fini(struct aside_list *list)
 {
     for (size_t i = 0; i < list->count; i++)
@@ -146,6 +197,26 @@ static int refuse_dir(void *data, const char *name, bool is_dir)
     return is_dir ? ERR_EXISTS : 0;
 }
 
+static int note_other_file(void *list, const char *file, bool is_dir)
+{
+    if (!stays_with_tail(file))
+        add(list, (struct aside_item){0}, file);
+    return refuse_dir(NULL, file, is_dir);
+}
+
+static int remove_all_but_tails(struct log_dir *d, const char *folder)
+{
+    char path[LAYOUT_PATH_BYTES];
+    struct aside_list files = {0};
+    if (d->fs->ops->unlink(d->fs, folder) == 0) // a symbolic link, as below
+        return 0;
+    int rc = d->fs->ops->list(d->fs, folder, note_other_file, &files);
+    for (size_t i = 0; rc == 0 && i < files.count; i++)
+        rc = layout_join(path, folder, files.items[i].name) ? d->fs->ops->unlink(d->fs, path) : ERR_INVALID;
+    aside_list_fini(&files);
+    return rc;
+}
+
 // Of a symbolic link, only the link goes: the files behind it may be in use elsewhere.
 static int remove_stray(struct log_dir *d, const char *name, const char *path)
 {
@@ -155,12 +226,36 @@ static int remove_stray(struct log_dir *d, const char *name, const char *path)
     return rc ? rc : log_dir__remove(d, name, NULL);
 }
 
+static int find_any_data(void *data, const char *file, bool is_dir)
+{
+    return strcmp(file, PARTITION_METADATA_NAME) == 0 ? 0 : ERR_EXISTS;
+}
+
+// A stray that has stayed only for its tails goes with the last one.
+static int remove_tail_of_stray(struct log_dir *d, const char *name, const char *path)
+{
+    char stray[LAYOUT_PATH_BYTES], folder[LAYOUT_PATH_BYTES];
+    (void)snprintf(stray, sizeof stray, "%.*s", (int)strcspn(name, "/"), name);
+    log_dir__path(d, stray, folder);
+    int rc = d->fs->ops->unlink(d->fs, path);
+    if (rc == 0 && d->fs->ops->list(d->fs, folder, find_any_data, NULL) == 0)
+        (void)remove_stray(d, stray, folder);
+    return rc;
+}
+
+static int remove_item(struct log_dir *d, const struct aside_item *item, const char *path)
+{
+    bool is_split = !uuid_is_zero(item->tail_of);
+    if (item->reason == ASIDE_STRAY)
+        return is_split ? remove_all_but_tails(d, path) : remove_stray(d, item->name, path);
+    return is_split ? remove_tail_of_stray(d, item->name, path) : d->fs->ops->unlink(d->fs, path);
+}
+
 int log_aside_remove(struct log_dir *d, struct aside_item *item, struct errmsg *msg)
 {
     char path[LAYOUT_PATH_BYTES];
     log_dir__path(d, item->name, path);
-    int rc =
-        item->reason == ASIDE_STRAY ? remove_stray(d, item->name, path) : d->fs->ops->unlink(d->fs, path);
+    int rc = remove_item(d, item, path);
     item->removed = item->removed || rc == 0;
     if (rc == ERR_EXISTS)
         return err_set(msg, rc, "%s holds a directory that the broker did not create; remove it by hand",

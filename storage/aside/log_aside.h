@@ -18,6 +18,7 @@ struct aside_item {
     log_offset offset;        // where a cutoff file begins; -1 for a directory
     time_ms time;             // when it was set aside if the name tells, else when it was last written
     uint64_t bytes;           // of the file, or of the files in the directory
+    struct uuid tail_of;      // of a tail that is listed apart from its stray, and of that stray: the topic
     bool spared;              // set by the caller: log_aside_evict leaves it
     bool removed;             // by one of the calls below
 };
@@ -28,6 +29,11 @@ struct aside_list {
 
 // Fills `out`, which needs aside_list_fini also after an error.
 int log_aside_list(struct log_dir *d, struct aside_list *out, struct errmsg *msg);
+// Lists the tails in strays as items of their own, "TOPIC-N.ID-stray/FILE", if their topic still exists.
+// Removing such a stray leaves its tails, and a stray that has nothing else is not listed.
+typedef bool aside_topic_exists(const void *data, struct uuid topic);
+void log_aside_split_tails(struct log_dir *d, struct aside_list *list, aside_topic_exists *exists,
+                           const void *data);
 void aside_list_fini(struct aside_list *list);
 // The item of exactly this name; NULL if there is none. Only listed items can be removed.
 struct aside_item *aside_list_find(const struct aside_list *list, struct slice name);

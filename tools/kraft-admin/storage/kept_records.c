@@ -11,6 +11,7 @@
 #include "core/protocol/gen/describe_history_response.h"
 #include "core/protocol/gen/manage_set_aside_request.h"
 #include "core/protocol/gen/manage_set_aside_response.h"
+#include "core/recovery/undo/entry_text.h"
 #include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/text/units.h"
@@ -174,6 +175,80 @@ static void take_entries(struct admin *a, const struct survey *s,
     }
 }
 
+// ---- the tails of failbacks
+
+static bool is_drained(const struct inventory *inv, const struct entry_file *f)
+{
+    const struct inventory_broker *b = inventory_broker(inv, f->broker);
+    for (int32_t i = 0; b && i < b->dirs.results_count; i++)
+        if (b->dirs.results[i].is_cordoned && slice_equal(b->dirs.results[i].log_dir, f->dir->path))
+            return true;
+    return b && b->info.drained;
+}
+
+static bool has_last_tail(const struct kept_records *k, const struct inventory *inv,
+                          const struct entry_part *p)
+{
+    bool leaves = false;
+    for (const struct entry_file *f = p->files; f < p->files + p->files_count; f++) {
+        if (!entry_file_can_return(p, f))
+            continue;
+        if (is_leaving(k, f->broker, f->dir->path))
+            leaves = true;
+        else if (!is_drained(inv, f))
+            return false;
+    }
+    return leaves;
+}
+
+// The entries of the files that running brokers have set aside.
+static const struct entry *list_file_entries(struct admin *a, int32_t *count)
+{
+    static const struct kp_manage_set_aside_request all = {0};
+    const struct kclient_node_call *calls =
+        kclient_refresh(a->client, &a->err) == 0 ? admin_ask_all(a, KP_API_MANAGE_SET_ASIDE, &all) : NULL;
+    struct entry_facts facts = {0};
+    size_t asked = 0;
+    for (const struct kclient_node_call *call = calls; call; call = call->next)
+        asked++;
+    facts.brokers = arena_zalloc(&a->arena, (asked + 1) * sizeof *facts.brokers);
+    for (const struct kclient_node_call *call = calls; call; call = call->next) {
+        struct broker_listing l = {.broker = call->node};
+        if (admin_answer(a, call, &l.aside) == 0 && l.aside.error_code == KE_NONE)
+            facts.brokers[facts.brokers_count++] = l;
+    }
+    return entries_of(&facts, &a->arena, count);
+}
+
+// The controller does not know of tails, so only those of running brokers count.
+static void take_tails(struct admin *a, struct kept_records *k)
+{
+    int32_t count = 0;
+    const struct entry *entries = list_file_entries(a, &count);
+    struct inventory inv = {0};
+    bool has_tails = false;
+    a->muted = true;
+    for (int32_t i = 0; i < count; i++)
+        has_tails |= entries[i].type == ENTRY_TAIL;
+    if (has_tails && inventory_read_overview(a, &inv) == ADMIN_OK)
+        inventory_measure(a, &inv);
+    a->muted = false;
+    for (int32_t i = 0; i < count; i++) {
+        const struct entry *e = &entries[i];
+        bool is_last = false;
+        for (int32_t at = 0; e->type == ENTRY_TAIL && at < e->parts_count; at++)
+            is_last |= has_last_tail(k, &inv, &e->parts[at]);
+        if (!is_last)
+            continue;
+        k->last_copies++;
+        json_object_set_new(
+            k->entries, e->id,
+            json_pack("{s:o, s:b}", "what", admin_text(entry_text_of(e, &a->arena).what), "certain", true));
+    }
+}
+
+// ---- all entries
+
 // Controllers before 0.7.0 name no partitions, and those of Apache Kafka have no history.
 void kept_records_find(struct admin *a, struct kept_records *k)
 {
@@ -203,6 +278,8 @@ void kept_records_find(struct admin *a, struct kept_records *k)
         }
         take_entries(a, &s, &history, earlier);
     }
+    if (rc == 0)
+        take_tails(a, k);
     if (!is_known)
         (void)admin_refused(
             a, "warning: the cluster does not tell what is kept for an undo; see 'kraft-admin history'");

@@ -146,6 +146,20 @@ static void add_items(struct aside_op *op, struct log_dir *dir, const struct asi
     mem_free(named);
 }
 
+static bool has_topic(const void *image, struct uuid id)
+{
+    return image != NULL && image_topic(image, id) != NULL;
+}
+
+// A replica that moves away leaves its tail in a stray. It is still the tail of its failback, whose undo
+// would otherwise leave those records out.
+static void split_tails(struct aside_op *op, struct log_dir *dir, struct aside_list *list)
+{
+    const struct image *image = broker_image(op->broker);
+    log_aside_split_tails(dir, list, has_topic, image);
+    image_unref(image);
+}
+
 static void add_dir(struct aside_op *op, unsigned index)
 {
     struct replica_manager *m = op->broker->replicas;
@@ -155,10 +169,12 @@ static void add_dir(struct aside_op *op, unsigned index)
     dir_answer *d = &op->out.dirs[op->out.dirs_count++];
     *d = (dir_answer){.path = slice_str(replica_manager_dir_path(m, index)),
                       .limit_bytes = (int64_t)replica_aside_limit(m, index)};
-    if (log_aside_list(dir, &list, &why) != 0)
+    if (log_aside_list(dir, &list, &why) != 0) {
         d->problem = copy_text(op, why.text);
-    else if (list.count > 0)
+    } else if (list.count > 0) {
+        split_tails(op, dir, &list);
         add_items(op, dir, &list, d);
+    }
     aside_list_fini(&list);
     accept_disk(op, dir, d);
     d->new_disk_ms = known_dirs_new_disk_ms(log_dir_fs(dir), log_dir_path(dir));
