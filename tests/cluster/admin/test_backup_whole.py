@@ -147,3 +147,16 @@ def test_a_standby_with_transactions_is_not_whole_until_it_is_promoted(site, clu
     standby.promote('dr')
     backup.run('create')
     assert [row['state'] for row in backup.run('list')] == ['whole', 'incomplete', 'incomplete', 'whole']
+
+
+def test_the_marker_of_a_promotion_is_no_transaction(site, cluster, tmp_path):
+    standby = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+    backup = Backup(site, tmp_path / 'backup')
+    filled(site, 'turned', b'plain')
+    standby.mirror('turned', site)
+    sites.wait_equal(site, standby, 'turned')
+    standby.admin('mirror', 'reverse', 'turned')
+    sites.until('the marker', lambda: site.offset('turned') == 2)
+    for _ in range(2):  # the second run knows the marker only from the manifest
+        backup.run('create', '--topic', 'turned')
+    assert [row['state'] for row in backup.run('list')] == ['selected topics'] * 2

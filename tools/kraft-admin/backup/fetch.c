@@ -74,7 +74,7 @@ static void store_batch(struct fetcher *f, const uint8_t *batch, size_t size)
     if (records > 0 && batch_max_timestamp(batch) >= 0 &&
         (p->oldest < 0 || batch_max_timestamp(batch) < p->oldest))
         p->oldest = batch_max_timestamp(batch);
-    if (batch_is_transactional(batch)) {
+    if (series_is_of_transaction(batch)) {
         note_transaction(p, batch);
         p->transactions_end = p->end;
     }

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "core/base/mem.h"
+#include "core/record/marker.h"
 
 struct series *series_new(const char *topic, int number)
 {
@@ -54,6 +55,12 @@ int64_t series_partition_bytes(const struct series_partition *p)
     for (size_t i = 0; i < p->files_count; i++)
         bytes += p->files[i].bytes;
     return bytes;
+}
+
+bool series_is_of_transaction(const uint8_t *batch)
+{
+    return batch_is_transactional(batch) &&
+           !(batch_is_control(batch) && batch_producer_id(batch) == MARKER_FORK_PRODUCER);
 }
 
 bool series_has_transactions(const struct series *s)

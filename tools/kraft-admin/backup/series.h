@@ -83,7 +83,9 @@ void series_grow(struct series *s, int32_t partitions);
 void series_add_file(struct series_partition *p, struct series_file file);
 int64_t series_partition_bytes(const struct series_partition *p);
 bool series_has_transactions(const struct series *s); // among the records that its topic still had
-json_t *series_time(time_ms ms, bool with_ms);        // as ISO 8601 text, or null
+// The first marker of a promotion is none: every promoted log gets it, whatever its producers did.
+bool series_is_of_transaction(const uint8_t *batch);
+json_t *series_time(time_ms ms, bool with_ms); // as ISO 8601 text, or null
 // Its figures, for the output of a command.
 json_t *series_row(const struct series *s);
 

@@ -14,7 +14,7 @@
 // What a manifest without "transactions_end" says, as those of 0.6.0 do.
 static log_offset implied_transactions_end(const struct series_partition *p)
 {
-    return p->open_count > 0 || (p->files_count > 0 && batch_is_transactional(p->last)) ? p->end : 0;
+    return p->open_count > 0 || (p->files_count > 0 && series_is_of_transaction(p->last)) ? p->end : 0;
 }
 
 // ---- writing
