@@ -5,6 +5,7 @@
 #include "core/controller/mirror/controller_copies.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/controller_producer_ids.h"
+#include "core/controller/undo/cut_offsets.h"
 #include "core/metadata/mirror/mirror_old_rows.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/commit_mirror_request.h"
@@ -99,10 +100,27 @@ static struct refusal configure(struct controller *c, const struct mirror *m, co
     return (struct refusal){(enum kafka_error)out.responses[0].error_code, out.responses[0].error_message};
 }
 
+// Of two cuts for one partition, the first counts.
+static struct topic_cuts cuts_of(struct controller *c, const struct image_topic *t,
+                                 const struct mirrored_topic *origin, const source_topic *in)
+{
+    struct topic_cuts cuts = topic_cuts_none(t, c->arena);
+    for (int32_t i = 0; i < in->cuts_count; i++) {
+        partition_id index = in->cuts[i].partition_index;
+        if (index >= 0 && index < origin->adopted && index < cuts.count && cuts.offsets[index] < 0 &&
+            mirrored_partition_of(c->image, cuts.topic, origin, index).mode == MIRROR_MODE_WAITING)
+            cuts.offsets[index] = in->cuts[i].offset;
+    }
+    return cuts;
+}
+
 // Cuts that do not fit the batch come again with the next commit.
 static void cut(struct controller *c, const struct image_topic *t, const struct mirrored_topic *origin,
-                const source_topic *in, struct record_list *records)
+                const source_topic *in, size_t *rewritten, struct record_list *records)
 {
+    struct topic_cuts cuts = cuts_of(c, t, origin, in);
+    if (!cut_offsets_set_back(c, &cuts, rewritten, records))
+        return;
     bool *seen = arena_zalloc(c->arena, (size_t)origin->adopted + 1);
     for (int32_t i = 0; i < in->cuts_count && records->count < RECORDS_MAX; i++) {
         partition_id index = in->cuts[i].partition_index;
@@ -142,7 +160,7 @@ static void adopt(struct controller *c, const struct mirror *m, const struct ima
 }
 
 static struct refusal commit_topic(struct controller *c, const struct mirror *m, const source_topic *in,
-                                   struct record_list *records)
+                                   size_t *rewritten, struct record_list *records)
 {
     const struct image_topic *t = image_topic_named(c->image, in->name);
     if (topic_name_is_internal(in->name))
@@ -179,7 +197,7 @@ static struct refusal commit_topic(struct controller *c, const struct mirror *m,
                                   "The source's topic was created again" MIRROR_ADVICE_ANEW ".");
     if (is_given && mirrored_partition_of(c->image, topic_id(t), &origin, 0).mode == MIRROR_MODE_WAITING)
         return NO_REFUSAL; // nothing may change that undoing the switch would leave
-    cut(c, t, &origin, in, records);
+    cut(c, t, &origin, in, rewritten, records);
     struct refusal no = in->partitions > topic_partition_count(t)
                             ? controller__grow_topic(c, in->name, in->partitions, records)
                             : NO_REFUSAL;
@@ -190,6 +208,7 @@ static void commit_topics(struct controller *c, const struct mirror *m, const re
                           struct kp_commit_mirror_response *out, struct record_list *records)
 {
     out->results = arena_zalloc(c->arena, ((size_t)in->topics_count + 1) * sizeof *out->results);
+    size_t rewritten = 0;
     struct stage stage; // placement and the checks of names must see the topics before
     controller__stage_begin(c, &stage, records);
     for (int32_t i = 0; i < in->topics_count; i++) {
@@ -197,7 +216,7 @@ static void commit_topics(struct controller *c, const struct mirror *m, const re
         bool is_new = !image_topic_named(c->image, in->topics[i].name);
         struct refusal no = copies__check_change(c, &in->topics[i].unknown_tags);
         if (no.code == KE_NONE)
-            no = commit_topic(c, m, &in->topics[i], records);
+            no = commit_topic(c, m, &in->topics[i], &rewritten, records);
         if (no.code == KE_NONE)
             copies__store_change(c, &in->topics[i].unknown_tags, records);
         else if (is_new)

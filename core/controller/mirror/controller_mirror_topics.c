@@ -7,6 +7,7 @@
 
 #include "core/controller/mirror/controller_drills.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/undo/cut_offsets.h"
 
 #define RECORDS_MAX (CONTROLLER_RECORDS_MAX - 2500) // leaves room to remove a mirror and its switch
 
@@ -161,6 +162,19 @@ static void discard_partition(struct controller *c, const struct walk *w, partit
     mirrored_partition_write(records, c->image, w->id, &w->origin, index, &p);
 }
 
+// True: it has appended records, which the image must show before the next topic's turn.
+static bool set_back_former_offsets(struct controller *c, const struct walk *w, struct record_list *records)
+{
+    struct topic_cuts cuts = topic_cuts_none(w->topic, c->arena);
+    size_t rewritten = 0;
+    for (partition_id i = 0; i < cuts.count; i++) {
+        struct mirrored_partition p = mirrored_partition_of(c->image, w->id, &w->origin, i);
+        if (p.mode == MIRROR_MODE_PROMOTED)
+            cuts.offsets[i] = mirror_history_last(&p.history).offset;
+    }
+    return !cut_offsets_set_back(c, &cuts, &rewritten, records) || rewritten > 0;
+}
+
 // Configs go back while the drill still suspends retention. Then the topic's row comes first: under a
 // promoted topic, a partition without a fork would take writes.
 bool mirrors__discard(struct controller *c, const struct mirror *m, const struct mirror_switch *s,
@@ -171,7 +185,7 @@ bool mirrors__discard(struct controller *c, const struct mirror *m, const struct
     for (struct walk w = {0}; next_topic(c, m, s, &w);) {
         if (!is_discarded(s, &w))
             continue;
-        if (records->count >= RECORDS_MAX)
+        if (records->count >= RECORDS_MAX || set_back_former_offsets(c, &w, records))
             return false;
         if (w.origin.promoted) {
             w.origin.promoted = false;

@@ -180,6 +180,18 @@ static struct slice text_at(const struct image *image, log_offset id, partition_
     return event_detail(image, id, text_key(shard, number, &key));
 }
 
+struct slice positions_text(const struct image *image, log_offset id, partition_id shard, int32_t number)
+{
+    return text_at(image, id, shard, number);
+}
+
+void positions_set_text(struct record_list *records, log_offset id, partition_id shard, int32_t number,
+                        struct slice text)
+{
+    struct key key;
+    event_set_detail(records, id, text_key(shard, number, &key), text);
+}
+
 void positions_store(struct record_list *records, const struct image *image, log_offset id,
                      partition_id shard, const struct slice *texts, int32_t count)
 {

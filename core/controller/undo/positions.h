@@ -60,6 +60,10 @@ bool positions_decode(struct positions *list, struct slice text); // false: it i
 // Appends the records that add texts to those of a shard.
 void positions_store(struct record_list *records, const struct image *image, log_offset id,
                      partition_id shard, const struct slice *texts, int32_t count);
+// One text of a shard; null beyond the last.
+struct slice positions_text(const struct image *image, log_offset id, partition_id shard, int32_t number);
+void positions_set_text(struct record_list *records, log_offset id, partition_id shard, int32_t number,
+                        struct slice text);
 size_t positions_bytes_of_type(const struct image *image, enum event_type type);
 bool positions_are_stored(const struct image *image, log_offset id, partition_id shard);
 void positions_read(struct positions *list, const struct image *image, log_offset id, partition_id shard);
