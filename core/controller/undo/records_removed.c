@@ -9,7 +9,7 @@
 #include "core/controller/undo/positions.h"
 #include "core/protocol/gen/report_history_request.h"
 
-#define RECORDS_OF_EVENT (7 + 2 * RETENTION_KEYS) // at most, when it begins
+#define RECORDS_OF_EVENT (8 + 2 * RETENTION_KEYS) // at most, when it begins
 
 // ---- ranges -----------------------------------------------------------------------------------------------
 static struct removals removals_of(struct controller *c, struct slice name, struct uuid topic)
@@ -54,6 +54,10 @@ static struct event begin_event(struct controller *c, const struct image_topic *
     event_set_detail(records, e.id, SLICE_LIT("shape"),
                      slice_str(arena_printf(c->arena, "%d %d", topic_partition_count(t),
                                             p ? p->replicas_count - p->adding_count : 1)));
+    int64_t round = removal_present_round(c->image, topic_id(t));
+    if (round > 0)
+        event_set_detail(records, e.id, REMOVAL_ROUND_KEY,
+                         slice_str(arena_printf(c->arena, "%lld", (long long)round)));
     store_former_retention(c, t, e.id, records);
     positions_include_share_groups(records, c->image, &e, began);
     return e;

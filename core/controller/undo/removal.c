@@ -6,6 +6,7 @@
 
 #include "core/base/strbuf.h"
 #include "core/controller/undo/kept_topic.h"
+#include "core/metadata/mirror/mirrors.h"
 
 #define KEY_BYTES 40
 #define TWINS_BYTES_MAX 400 // a report may come again and again
@@ -36,6 +37,23 @@ bool removal_is_routine(const struct image *image, const struct event *e)
     for (partition_id i = 0, count = removal_partition_count(image, e); i < count && !is_routine; i++)
         is_routine = removal_of_partition(image, e->id, i).trims > EXACT_TRIMS_MAX;
     return is_routine;
+}
+
+int64_t removal_round(const struct image *image, log_offset id)
+{
+    struct slice text = event_detail(image, id, REMOVAL_ROUND_KEY);
+    return text.len > 0 ? private_state_take_number(&text) : 0;
+}
+
+int64_t removal_present_round(const struct image *image, struct uuid topic)
+{
+    struct mirrored_topic origin;
+    return mirrored_topic_of(image, topic, &origin) ? origin.round : 0;
+}
+
+bool removal_is_of_present_round(const struct image *image, const struct event *e)
+{
+    return removal_round(image, e->id) == removal_present_round(image, e->topic_id);
 }
 
 struct former_retention removal_former_retention(const struct image *image, log_offset id)
@@ -85,8 +103,10 @@ const struct event *removals_to_join(const struct removals *r, struct slice prin
 {
     for (int32_t i = r->count - 1; i >= 0; i--) {
         const struct event *e = &r->events[i];
-        if (slice_equal(e->by, principal) && removal_is_trim(r->image, e))
-            return e->state == EVENT_KEPT && now - e->time <= undo_ms / 2 ? e : NULL;
+        if (!slice_equal(e->by, principal) || !removal_is_trim(r->image, e))
+            continue;
+        bool is_recent = e->state == EVENT_KEPT && now - e->time <= undo_ms / 2;
+        return is_recent && removal_is_of_present_round(r->image, e) ? e : NULL;
     }
     return NULL;
 }

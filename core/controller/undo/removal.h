@@ -4,6 +4,7 @@
 //
 //   cause = trim | retention
 //   shape = PARTITIONS REPLICATION-FACTOR
+//   round = ROUND                                     of a mirrored topic when the event began, unless 0
 //   before KEY, after KEY = VALUE                     the topic's own value of a retention key, if it had one
 //   former = MS BYTES COMPACTED                       struct former_retention
 //   range PARTITION = TRIMS [FROM TO]...              TO is `open` for RANGE_OPEN
@@ -54,6 +55,13 @@ bool removal_is_trim(const struct image *image, const struct event *e);
 bool removal_is_routine(const struct image *image, const struct event *e); // in any partition
 #define REMOVAL_JOINED_KEY SLICE_LIT("joined")
 
+// A failback fences the topic, which begins a new round (mirrors.h), and may then give its offsets to other
+// records. So removals of different rounds share neither trims nor segments.
+#define REMOVAL_ROUND_KEY SLICE_LIT("round")
+int64_t removal_round(const struct image *image, log_offset id);
+int64_t removal_present_round(const struct image *image, struct uuid topic);
+bool removal_is_of_present_round(const struct image *image, const struct event *e);
+
 // What the topic would keep without this removal and the lowered retentions before it. It goes on applying
 // to the kept segments. INT64_MAX: no limit.
 struct former_retention {
@@ -70,7 +78,8 @@ struct slice removal_config(const struct image *image, const struct event *e, co
 
 // The lowered retention that the topic still has; NULL none. Its ranges should be open.
 const struct event *removals_in_force(const struct removals *r);
-// The event that a trim by this principal joins; NULL none. One that has used up half its time takes no more.
+// The event that a trim by this principal joins; NULL none. One that has used up half its time takes no more,
+// nor does one of an earlier round.
 const struct event *removals_to_join(const struct removals *r, struct slice principal, time_ms now,
                                      int64_t undo_ms);
 

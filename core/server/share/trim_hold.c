@@ -27,7 +27,8 @@ bool trim_holds_write(const struct share_partition *sp, const struct image *imag
     const struct event *events = events_about(image, topic_name(t), &arena, &count);
     for (int32_t i = 0; i < count; i++) {
         const struct event *e = &events[i];
-        if (e->type != EVENT_RECORDS_REMOVED || !uuid_equal(e->topic_id, sp->key.topic_id))
+        if (e->type != EVENT_RECORDS_REMOVED || !uuid_equal(e->topic_id, sp->key.topic_id) ||
+            !removal_is_of_present_round(image, e))
             continue;
         struct removed_ranges ranges = removal_of_partition(image, e->id, sp->key.partition).ranges;
         is_event_coming &= removed_ranges_next(&ranges, trim.to - 1) != trim.to - 1;

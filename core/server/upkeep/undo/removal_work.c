@@ -217,7 +217,8 @@ static void find_kept(const struct removal_work *w, const struct kept_log_name *
         out->is_incomplete |= dir == NULL;
         for (int32_t k = 0; dir != NULL && k < of_topic.count; k++) {
             other.event = of_topic.events[k].id;
-            out->is_incomplete |= segment_files_kept(dir, &other, &out->files) != 0;
+            if (removal_round(of_topic.image, other.event) == removal_round(of_topic.image, name->event))
+                out->is_incomplete |= segment_files_kept(dir, &other, &out->files) != 0;
         }
         any = any != NULL ? any : dir;
         own = own == NULL && dir != NULL && kept_log_exists(dir, name) ? dir : own;
