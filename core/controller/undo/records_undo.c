@@ -180,8 +180,9 @@ struct refusal records_undo_begin(struct controller *c, const struct event *e, s
     undo->outcome = slice_str(arena_printf(
         c->arena,
         "%s" OUTCOME_OF_RECORDS " from %.*s%s are in topic %.*s at their offsets, and stay until you "
-        "delete it. A group starts there where it was when the entry began.%s%s",
+        "delete it. A group starts there where it was when the entry began.%s%s%s",
         retention, SLICE_ARG(e->subject), *retention ? ", if any," : "", SLICE_ARG(undo->name),
+        removal_is_joined(c->image, e) ? " A group that came later starts at the first record." : "",
         topic_undo_lost_share_groups(c, e), topic_undo_lost_readers(c, e, undo->name)));
     return NO_REFUSAL;
 }

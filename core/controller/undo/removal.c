@@ -6,7 +6,9 @@
 
 #include "core/base/strbuf.h"
 #include "core/controller/undo/kept_topic.h"
+#include "core/controller/undo/positions.h"
 #include "core/metadata/mirror/mirrors.h"
+#include "core/metadata/release.h"
 
 #define KEY_BYTES 40
 #define TWINS_BYTES_MAX 400 // a report may come again and again
@@ -37,6 +39,11 @@ bool removal_is_routine(const struct image *image, const struct event *e)
     for (partition_id i = 0, count = removal_partition_count(image, e); i < count && !is_routine; i++)
         is_routine = removal_of_partition(image, e->id, i).trims > EXACT_TRIMS_MAX;
     return is_routine;
+}
+
+bool removal_is_joined(const struct image *image, const struct event *e)
+{
+    return !slice_is_null(event_detail(image, e->id, REMOVAL_JOINED_KEY));
 }
 
 int64_t removal_round(const struct image *image, log_offset id)
@@ -106,7 +113,9 @@ const struct event *removals_to_join(const struct removals *r, struct slice prin
         if (!slice_equal(e->by, principal) || !removal_is_trim(r->image, e))
             continue;
         bool is_recent = e->state == EVENT_KEPT && now - e->time <= undo_ms / 2;
-        return is_recent && removal_is_of_present_round(r->image, e) ? e : NULL;
+        bool omits_share_groups = positions_lack_share_groups(r->image, e->id) &&
+                                  release_cluster_can(r->image, CAPABILITY_SHARE_POSITIONS, NULL);
+        return is_recent && !omits_share_groups && removal_is_of_present_round(r->image, e) ? e : NULL;
     }
     return NULL;
 }

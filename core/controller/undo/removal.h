@@ -54,6 +54,9 @@ bool removal_is_possible(const struct image *image, const struct image_topic *t)
 bool removal_is_trim(const struct image *image, const struct event *e);
 bool removal_is_routine(const struct image *image, const struct event *e); // in any partition
 #define REMOVAL_JOINED_KEY SLICE_LIT("joined")
+// Whether later trims have joined it. They may have taken records from groups that had no position in a
+// partition when it began. Nobody knows which of those such a group had finished, so it gets them all.
+bool removal_is_joined(const struct image *image, const struct event *e);
 
 // A failback fences the topic, which begins a new round (mirrors.h), and may then give its offsets to other
 // records. So removals of different rounds share neither trims nor segments.
@@ -79,7 +82,7 @@ struct slice removal_config(const struct image *image, const struct event *e, co
 // The lowered retention that the topic still has; NULL none. Its ranges should be open.
 const struct event *removals_in_force(const struct removals *r);
 // The event that a trim by this principal joins; NULL none. One that has used up half its time takes no more,
-// nor does one of an earlier round.
+// nor does one of an earlier round, or one that began before the first share group.
 const struct event *removals_to_join(const struct removals *r, struct slice principal, time_ms now,
                                      int64_t undo_ms);
 

@@ -251,9 +251,22 @@ static bool restore_group(struct shard *s, const struct image_topic *to, const s
     return is_restored;
 }
 
-static bool restore(struct shard *s, const struct event *e, const struct image_topic *to)
+// Each partition in which a group has state now, whether or not the event knows it (removal_is_joined).
+static void add_present_partitions(struct shard *s, const struct event *e, struct positions *list)
 {
-    struct positions list = stored_positions(s, e->id);
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&group_shard_of(s)->groups, &at));) {
+        const struct group *g = slot->value;
+        for (int32_t i = 0; g->share && i < g->share->initialized.count; i++) {
+            const struct assigned_partition *p = &g->share->initialized.items[i];
+            if (uuid_equal(p->topic, e->topic_id))
+                positions_add(list, (struct position){.group = g->id, .partition = p->index});
+        }
+    }
+}
+
+static bool restore_all(struct shard *s, const struct image_topic *to, struct positions list)
+{
     bool is_restored = true;
     for (int32_t first = 0, end = 0; first < list.count; first = end) {
         while (end < list.count && slice_equal(list.items[end].group, list.items[first].group))
@@ -261,6 +274,14 @@ static bool restore(struct shard *s, const struct event *e, const struct image_t
         is_restored &= restore_group(s, to, list.items + first, list.items + end);
     }
     return is_restored;
+}
+
+static bool restore(struct shard *s, const struct event *e, const struct image_topic *to)
+{
+    struct positions present = {.arena = &s->scratch};
+    if (removal_is_joined(s->image, e))
+        add_present_partitions(s, e, &present);
+    return restore_all(s, to, stored_positions(s, e->id)) && restore_all(s, to, present);
 }
 
 bool share_positions_are_coming(const struct share_group *c, struct uuid topic)
@@ -284,12 +305,17 @@ void share_positions_set_starts(struct shard *s, struct share_group_action *a)
         if ((i > 0 && uuid_equal(to, a->partitions.items[i - 1].topic)) ||
             !positions_find_undo(s->image, to, &e))
             continue;
+        bool starts_first =
+            removal_is_joined(s->image, &e) && has_state_in(group_find(s, a->group_id), e.topic_id);
+        for (int32_t k = i;
+             starts_first && k < a->partitions.count && uuid_equal(a->partitions.items[k].topic, to); k++)
+            a->starts[k] = rebuilt_offer_position(s->image, e.id, a->partitions.items[k].index, 0);
         struct positions list = stored_positions(s, e.id);
         for (const struct position *p = list.items; p && p < list.items + list.count; p++) {
             const struct assigned_partition *found =
                 slice_equal(p->group, a->group_id) ? partition_set_find(&a->partitions, to, p->partition)
                                                    : NULL;
-            if (found)
+            if (found && (p->offset >= 0 || !starts_first))
                 a->starts[found - a->partitions.items] = start_in(s->image, &e, to, p);
         }
     }

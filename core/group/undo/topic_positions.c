@@ -157,15 +157,38 @@ int16_t topic_positions_defer(struct shard *s, struct shard_call *call, bool can
 
 // ---- the undo
 
+// The first offset, wherever a group has a position in the event's topic now (removal_is_joined).
+static void add_first_offsets(struct shard *s, const struct event *e, const struct image_topic *to,
+                              struct positions *list)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&group_shard_of(s)->groups, &at));) {
+        const struct group *g = slot->value;
+        const struct topic_offsets *stored = hmap_get(&g->offsets, e->subject);
+        for (int32_t i = 0; stored && i < stored->count; i++) {
+            const struct committed_offset *o = &stored->items[i];
+            if (is_in(s->image, e->subject, o, e->topic_id) && topic_partition(to, o->partition))
+                positions_add(list, (struct position){.group = g->id,
+                                                      .topic = e->topic_id,
+                                                      .partition = o->partition,
+                                                      .exists = true,
+                                                      .metadata = SLICE_LIT("")});
+        }
+    }
+}
+
+// Of a group's positions in a partition, the first in the list counts.
 // An offset that the new topic has is from an earlier coordinator's undo, or a commit after that.
 static void restore(struct shard *s, const struct event *e, struct topic_event *t,
                     const struct image_topic *to)
 {
-    struct positions list = t->unstored;
-    if (list.count == 0) {
-        list.arena = &s->scratch;
+    struct positions list = {.arena = &s->scratch};
+    for (int32_t i = 0; i < t->unstored.count; i++)
+        positions_add(&list, t->unstored.items[i]);
+    if (t->unstored.count == 0)
         positions_read(&list, s->image, t->id, s->partition);
-    }
+    if (removal_is_joined(s->image, e))
+        add_first_offsets(s, e, to, &list);
     for (struct position *p = list.items; p && p < list.items + list.count; p++) {
         if (e->type == EVENT_RECORDS_REMOVED) { // the new topic has only a part of the offsets
             p->offset = rebuilt_offer_position(s->image, e->id, p->partition, p->offset);

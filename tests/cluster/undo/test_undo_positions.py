@@ -224,3 +224,24 @@ def test_a_streams_group_has_its_offsets_after_an_undo_and_after_a_restore(clust
     site.admin('groups', 'delete', 'app', '--yes')
     backup.run('restore', JOBS, '--at', 'newest', '-c', 'retention.ms=-1')
     assert run_application() == before
+
+
+@pytest.mark.parametrize('has_older_group', [False, True])
+def test_groups_that_are_younger_than_the_entry_of_a_trim_skip_nothing(cluster, has_older_group):
+    site = sites.Site([cluster.single(extra=sites.SINGLE | QUEUES | {'offsets.topic.num.partitions': 1})])
+    site.create_topic(JOBS, [[1]])
+    site.admin('produce', JOBS, input=''.join(f'{n}\n' for n in range(10)))
+    if has_older_group:
+        for kind in ('old-queue', '--share'), ('old',):
+            site.admin('groups', 'reset-offsets', *kind, '--topic', JOBS, '--to-offset', '2')
+    site.admin('topics', 'trim', JOBS, '-p', '0', '--before', '2', '--yes')
+    for kind in (WORKERS, '--share'), ('young',):
+        site.admin('groups', 'reset-offsets', *kind, '--topic', JOBS, '--to-offset', '3')
+    site.admin('topics', 'trim', JOBS, '-p', '0', '--before', '8', '--yes')
+    said = site.admin('undo', entry_of(site, JOBS)['id'], '--as', 'trimmed').stdout
+    first = 0 if has_older_group else 3  # the first share group ends the older entry
+    assert ('A group that came later' in said) == has_older_group
+    assert site.committed('young', 'trimmed') == first
+    assert work(site, 8 - first, 'trimmed') == list(range(first, 8))
+    if has_older_group:
+        assert site.committed('old', 'trimmed') == 2
