@@ -5,6 +5,8 @@
 // change that did not happen, but a change has no event if the shard is lost before its report is accepted.
 #include "core/base/hash.h"
 #include "core/base/mem.h"
+#include "core/controller/undo/kept_topic.h"
+#include "core/controller/undo/removal.h"
 #include "core/group/offsets.h"
 #include "core/security/audit.h"
 
@@ -134,6 +136,31 @@ static bool are_all_back(const struct group *g, log_offset id, const struct posi
     return true;
 }
 
+// A removal that followed the change has kept the mistaken position, or none of a deleted group, and its undo
+// would let the group skip the records. So the former offset also counts in the topic of that undo. This
+// function is for a topic that exists already, and former_offsets_before_removal for one that comes later.
+static void put_back_in_undone_topics(struct group *g, const struct event *change,
+                                      const struct position *former, const struct event *events,
+                                      int32_t count)
+{
+    const struct image *image = g->shard->image;
+    for (const struct event *e = events; e < events + count; e++) {
+        if (e->type != EVENT_RECORDS_REMOVED || !uuid_equal(e->topic_id, former->topic))
+            continue;
+        const struct image_topic *to = image_topic(image, event_new_topic(image, e->id));
+        if (!to || !topic_partition(to, former->partition))
+            continue;
+        bool is_later = e->id > change->id;
+        if (!is_later &&
+            (!removal_is_joined(image, e) || offsets_find(offsets_of(g, topic_name(to)), former->partition)))
+            continue;
+        struct position p = *former;
+        p.offset = rebuilt_offer_position(image, e->id, p.partition, is_later ? p.offset : 0);
+        p.epoch = -1;
+        offset_history_put_back(g, to, &p);
+    }
+}
+
 // Returns the refusal, or an empty text.
 static const char *put_back(struct shard *s, const struct event *e)
 {
@@ -144,6 +171,9 @@ static const char *put_back(struct shard *s, const struct event *e)
         return REFUSAL_SHARE_GROUP;
     if (g && !group_is_empty(g))
         return are_all_back(g, e->id, &former) ? "" : REFUSAL_MEMBERS;
+    const struct image_topic *listed = NULL;
+    const struct event *events = NULL;
+    int32_t count = 0;
     for (int32_t i = 0; i < former.count; i++) {
         const struct position *p = &former.items[i];
         const struct image_topic *t = offsets_undo_topic(s->image, e->id, p->topic);
@@ -151,6 +181,11 @@ static const char *put_back(struct shard *s, const struct event *e)
             continue;
         g = group_find_or_add(s, e->subject);
         offset_history_put_back(g, t, p);
+        if (t != listed)
+            events = events_about(s->image, topic_name(t), &s->scratch, &count);
+        listed = t;
+        if (p->exists)
+            put_back_in_undone_topics(g, e, p, events, count);
     }
     log_info(s->log, "group", "former offsets put back", "group=%s entry=%lld", AUDIT_TEXT(e->subject),
              (long long)e->id);
@@ -178,6 +213,35 @@ void former_offsets_follow(struct shard *s, log_offset id, const struct event *e
     hmap_put_u64(undos, (uint64_t)id, u);
     struct slice head = slice_str(arena_printf(&s->scratch, "%lld %s", (long long)attempt, refusal));
     history_report_send(s, history_report_create(id, REPORT_UNDONE, head, NULL, 0));
+}
+
+// Whether the offsets were put back only after the event `id` had begun.
+static bool is_undone_after(struct shard *s, const struct event *change, log_offset id)
+{
+    const struct group_undo *u = hmap_get_u64(&group_shard_of(s)->history.undos, (uint64_t)change->id);
+    struct slice attempt = event_detail(s->image, change->id, SLICE_LIT(DETAIL_ATTEMPT));
+    bool is_written = change->state == EVENT_UNDONE || (u && !slice_is_null(u->group));
+    return is_written && private_state_take_number(&attempt) > id;
+}
+
+void former_offsets_before_removal(struct shard *s, const struct event *removal, struct positions *list)
+{
+    int32_t count = 0;
+    if (hmap_count(&group_shard_of(s)->groups) == 0)
+        return;
+    const struct event *events = events_list(s->image, &s->scratch, &count);
+    for (const struct event *e = events; e < events + count && e->id < removal->id; e++) {
+        if (e->type != EVENT_OFFSETS_CHANGED || !group_find(s, e->subject) ||
+            !is_undone_after(s, e, removal->id))
+            continue;
+        struct positions former = {.arena = &s->scratch};
+        positions_read(&former, s->image, e->id, 0);
+        for (int32_t i = 0; i < former.count; i++) {
+            former.items[i].group = e->subject;
+            if (former.items[i].exists && uuid_equal(former.items[i].topic, removal->topic_id))
+                positions_add(list, former.items[i]);
+        }
+    }
 }
 
 bool former_offsets_are_held(struct shard *s, struct slice group)

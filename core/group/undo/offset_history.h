@@ -85,6 +85,8 @@ void former_offsets_report(struct shard *s, const struct shard_call *call, struc
                            const struct former_offsets *f);
 
 void former_offsets_follow(struct shard *s, log_offset id, const struct event *e); // `e` NULL: it is gone
+// Adds the offsets in the removal's topic that were replaced before it and put back after it, oldest first.
+void former_offsets_before_removal(struct shard *s, const struct event *removal, struct positions *list);
 // Whether an undo has written the group's offsets and the image does not show its end yet. They must not
 // change until then, because the next coordinator would write them again.
 bool former_offsets_are_held(struct shard *s, struct slice group);

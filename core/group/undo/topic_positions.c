@@ -183,6 +183,8 @@ static void restore(struct shard *s, const struct event *e, struct topic_event *
                     const struct image_topic *to)
 {
     struct positions list = {.arena = &s->scratch};
+    if (e->type == EVENT_RECORDS_REMOVED)
+        former_offsets_before_removal(s, e, &list);
     for (int32_t i = 0; i < t->unstored.count; i++)
         positions_add(&list, t->unstored.items[i]);
     if (t->unstored.count == 0)

@@ -245,3 +245,21 @@ def test_groups_that_are_younger_than_the_entry_of_a_trim_skip_nothing(cluster, 
     assert work(site, 8 - first, 'trimmed') == list(range(first, 8))
     if has_older_group:
         assert site.committed('old', 'trimmed') == 2
+
+
+@pytest.mark.parametrize('order', ['together', 'group first', 'trim first'])
+def test_a_group_that_was_reset_or_deleted_before_a_trim_goes_on_at_its_former_offset(cluster, order):
+    site = sites.Site([cluster.single(extra=sites.SINGLE | QUEUES)])
+    site.create_topic(JOBS, [[1]])
+    site.admin('produce', JOBS, input=''.join(f'{n}\n' for n in range(10)))
+    groups = 'reset', 'deleted'
+    for group in groups:
+        site.admin('groups', 'reset-offsets', group, '--topic', JOBS, '--to-offset', '2')
+    site.admin('groups', 'reset-offsets', 'reset', '--topic', JOBS, '--to-latest')
+    site.admin('groups', 'delete', 'deleted', '--yes')
+    changes = [entry_of(site, group)['id'] for group in groups]
+    site.admin('topics', 'trim', JOBS, '-p', '0', '--before', '8', '--yes')
+    trim = entry_of(site, JOBS)['id']
+    for ids in {'together': [[trim, *changes]], 'group first': [changes, [trim]], 'trim first': [[trim], changes]}[order]:
+        site.admin('undo', *ids)
+    assert [site.committed(group, f'{JOBS}-undone-{trim}') for group in groups] == [2, 2]
