@@ -9,19 +9,19 @@ import wire
 from terminal import at_terminal
 from test_undo_deletion import delete
 from test_undo_offsets import SETTINGS, TOPIC, admin, entry_of
-from test_undo_removal import offsets_in, trim, write
+from test_undo_removal import EACH_BATCH, QUICK, kept, offsets_in, trim, write
 
 
 def wait_for_sizes(brokers):
     kraft.wait_for('the kept logs', lambda: entry_of(brokers, TOPIC)['bytes'])
 
 
-def on_old_disk(cluster):
+def on_old_disk(cluster, extra=SETTINGS, configs=None):
     """One broker with three records in a topic on the first of its two disks."""
     old, new = (Path(cluster.root, name) for name in ('old', 'new'))
     settings = {'log.dirs': f'{old},{new}', 'metadata.log.dir': Path(cluster.root, 'metadata')}
-    brokers = replicated.Brokers([cluster.single(extra=replicated.SETTINGS | SETTINGS | settings)])
-    brokers.create_topic(TOPIC, [[1]])
+    brokers = replicated.Brokers([cluster.single(extra=replicated.SETTINGS | extra | settings)])
+    brokers.create_topic(TOPIC, [[1]], configs)
     write(brokers, 3)
     assert (old / f'{TOPIC}-0').exists()
     return brokers, old, new
@@ -57,6 +57,29 @@ def test_trimmed_records_in_a_live_segment_are_named_until_they_are_accepted(clu
     assert f'has the last copy of records of entry {entry}' in admin(brokers, *drain).stderr
     admin(brokers, 'accept', entry, '--yes')
     assert 'last copy' not in admin(brokers, *drain).stderr
+
+
+def test_a_disk_has_the_last_copy_of_its_part_of_an_entry_with_two_trims(cluster):
+    brokers, old, new = on_old_disk(cluster, QUICK, EACH_BATCH)
+    write(brokers, 4)
+    trim(brokers, 4)
+    wait_for_sizes(brokers)
+    drain = 'log-dirs', 'drain', '1', str(old), '--wait'
+    assert 'has the last copy' in admin(brokers, *drain).stderr
+    first_part = entry_of(brokers, TOPIC)['bytes']
+    trim(brokers, 6)
+    kraft.wait_for('the second part', lambda: entry_of(brokers, TOPIC)['bytes'] > first_part and list(new.glob('*-delete/removed-*')))
+    assert 'has the last copy' in admin(brokers, *drain).stderr
+
+
+def test_trimmed_records_that_another_broker_keeps_too_are_not_named(cluster):
+    brokers = replicated.start(cluster, 3, extra=QUICK)
+    brokers.create_topic(TOPIC, [[11, 12]], EACH_BATCH)
+    write(brokers, 4)
+    trim(brokers, 3)
+    kraft.wait_for('the kept segments', lambda: len(kept(brokers[11])) == len(kept(brokers[12])) == 3)
+    drain = 'brokers', 'drain', '11', '--dry-run'
+    kraft.wait_for('no warning', lambda: 'keeps' in (said := admin(brokers, *drain).stderr) and 'last copy' not in said, step=0.2)
 
 
 def test_routine_trims_and_empty_topics_are_not_named(cluster):

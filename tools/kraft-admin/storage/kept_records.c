@@ -7,6 +7,8 @@
 
 #include <stdlib.h>
 
+#include "core/base/undo/removed_ranges.h"
+#include "core/controller/undo/history.h"
 #include "core/protocol/gen/describe_history_request.h"
 #include "core/protocol/gen/describe_history_response.h"
 #include "core/protocol/gen/manage_set_aside_request.h"
@@ -51,22 +53,75 @@ static bool is_leaving(const struct kept_records *k, broker_id broker, struct sl
     return broker_list_has(k->brokers, broker) && (!k->directory || slice_equal_str(directory, k->directory));
 }
 
+// Returns how many copies the broker has listed of this partition. They begin at *first.
+static int32_t find_copies(const struct keeper *b, int64_t id, partition_id index, const kept_copy **first)
+{
+    int32_t count = b->listing ? b->listing->copies_count : 0, found = 0;
+    if (count <= 0)
+        return 0;
+    const kept_copy key = {.id = id, .partition_index = index}, *all = b->listing->copies;
+    const kept_copy *c = bsearch(&key, all, (size_t)count, sizeof key, by_partition);
+    while (c && c > all && by_partition(c - 1, &key) == 0)
+        c--;
+    while (c && c + found < all + count && by_partition(c + found, &key) == 0)
+        found++;
+    *first = c;
+    return found;
+}
+
+static enum copy fate_of(const struct kept_records *k, const struct keeper *b, const kept_copy *c)
+{
+    if (is_leaving(k, b->broker->info.broker_id, c->directory))
+        return COPY_LEAVES;
+    return c->is_cordoned || b->broker->info.drained ? COPY_NONE : COPY_STAYS;
+}
+
 static enum copy listed_copy(const struct kept_records *k, const struct keeper *b, int64_t id,
                              partition_id index)
 {
-    const kept_copy key = {.id = id, .partition_index = index}, *all = b->listing->copies;
-    int32_t count = b->listing->copies_count;
-    const kept_copy *c = count > 0 ? bsearch(&key, all, (size_t)count, sizeof key, by_partition) : NULL;
+    const kept_copy *copies = NULL;
     enum copy best = COPY_NONE;
-    while (c && c > all && by_partition(c - 1, &key) == 0)
-        c--;
-    for (; c && c < all + count && by_partition(c, &key) == 0; c++) {
-        if (is_leaving(k, b->broker->info.broker_id, c->directory))
-            best = COPY_LEAVES;
-        else if (!c->is_cordoned && !b->broker->info.drained)
-            return COPY_STAYS;
+    for (int32_t i = 0, count = find_copies(b, id, index, &copies); i < count; i++) {
+        enum copy own = fate_of(k, b, &copies[i]);
+        best = own > best ? own : best;
     }
     return best;
+}
+
+static struct removed_ranges offsets_of(const kept_copy *c)
+{
+    struct removed_ranges held = {0};
+    for (int32_t i = 0; i + 1 < c->ranges_count; i += 2)
+        removed_ranges_add(&held, c->ranges[i], c->ranges[i + 1]);
+    return held;
+}
+
+static bool stays_elsewhere(const struct survey *s, const kept_copy *leaving)
+{
+    struct removed_ranges rest = offsets_of(leaving);
+    for (const struct keeper *b = s->keepers; b < s->keepers + s->count; b++) {
+        const kept_copy *copies = NULL;
+        for (int32_t i = 0, count = find_copies(b, leaving->id, leaving->partition_index, &copies); i < count;
+             i++) {
+            struct removed_ranges held = offsets_of(&copies[i]);
+            if (fate_of(s->k, b, &copies[i]) == COPY_STAYS)
+                rest = removed_ranges_without(&rest, &held);
+        }
+    }
+    return rest.count == 0;
+}
+
+// A replica may have moved between two trims of an entry. The copy that stays then has only the later
+// records.
+static bool does_a_part_leave(const struct survey *s, int64_t id, partition_id index)
+{
+    for (const struct keeper *b = s->keepers; b < s->keepers + s->count; b++) {
+        const kept_copy *copies = NULL;
+        for (int32_t i = 0, count = find_copies(b, id, index, &copies); i < count; i++)
+            if (fate_of(s->k, b, &copies[i]) == COPY_LEAVES && !stays_elsewhere(s, &copies[i]))
+                return true;
+    }
+    return false;
 }
 
 // By what the controller knows. The drain of a broker that is down is a repair, which no undo can precede, so
@@ -94,12 +149,15 @@ static enum copy copy_at(const struct kept_records *k, const struct keeper *b, c
 static enum copy judge_entry(const struct survey *s, const listed_entry *e)
 {
     enum copy worst = COPY_NONE;
+    bool is_removal = slice_equal_str(e->type, event_type_name(EVENT_RECORDS_REMOVED));
     for (int32_t i = 0; i < e->kept_partitions_count; i++) {
         enum copy best = COPY_NONE;
         for (const struct keeper *b = s->keepers; b < s->keepers + s->count && best != COPY_STAYS; b++) {
             enum copy own = copy_at(s->k, b, e, &e->kept_partitions[i]);
             best = own > best ? own : best;
         }
+        if (is_removal && does_a_part_leave(s, e->id, e->kept_partitions[i].partition_index))
+            best = COPY_LEAVES;
         if (best != COPY_STAYS && best > worst)
             worst = best;
     }

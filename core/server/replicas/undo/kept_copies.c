@@ -11,17 +11,50 @@
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/undo/replica_kept.h"
 #include "storage/log/segment_list.h"
+#include "storage/undo/kept_segments.h"
 
 typedef struct kp_manage_set_aside_response_kept_copy kept_copy;
 
-static void add_copy(struct replica_manager *m, struct kept_size size, struct strbuf *copies)
+static void add_copy(struct replica_manager *m, struct kept_size size, struct removed_ranges held,
+                     struct arena *arena, struct strbuf *copies)
 {
+    int64_t *bounds = arena_alloc(arena, (2 * (size_t)held.count + 1) * sizeof *bounds), *next = bounds;
+    for (int32_t i = 0; i < held.count; i++) {
+        *next++ = held.items[i].from;
+        *next++ = held.items[i].to;
+    }
     kept_copy copy = {.id = size.event,
                       .partition_index = size.partition,
                       .directory = slice_str(replica_manager_dir_path(m, size.dir)),
                       .is_cordoned = replica_manager_dir_is_cordoned(m, size.dir),
-                      .bytes = (int64_t)size.bytes};
+                      .bytes = (int64_t)size.bytes,
+                      .ranges = bounds,
+                      .ranges_count = 2 * held.count};
     strbuf_add(copies, &copy, sizeof copy);
+}
+
+// The replicas follow an open range at their own pace, so only the beginnings of their copies compare.
+static struct removed_ranges kept_offsets(struct replica_manager *m, const struct image *image,
+                                          struct kept_size size)
+{
+    struct removed_ranges held = {0};
+    struct event e;
+    if (!event_find(image, size.event, &e) || e.type != EVENT_RECORDS_REMOVED)
+        return held;
+    char topic[KEPT_TOPIC_BYTES];
+    struct kept_log_name name = replica_kept_name(&e, size.partition, topic);
+    struct removed_ranges ranges = removal_of_partition(image, e.id, size.partition).ranges;
+    struct segment_files files = {0};
+    if (replica_manager_dir_is_online(m, size.dir))
+        (void)segment_files_kept(m->dirs[size.dir].dir, &name, &files);
+    for (const struct segment_file *s = files.items; s && s < files.items + files.count; s++) {
+        struct removed_ranges part =
+            removed_ranges_within(&ranges, s->base, removed_ranges_are_open(&ranges) ? RANGE_OPEN : s->end);
+        for (int32_t i = 0; i < part.count; i++)
+            removed_ranges_add(&held, part.items[i].from, part.items[i].to);
+    }
+    segment_files_fini(&files);
+    return held;
 }
 
 // From the files, since an idle log does not know its segments. RANGE_OPEN: it has none.
@@ -45,8 +78,10 @@ static void add_live_copy(struct replica_manager *m, const struct image *image, 
     struct log_dir *dir = p != NULL ? partition_log_dir(p) : NULL;
     if (dir != NULL && !log_dir_is_offline(dir)) {
         log_offset start = partition_snapshot(p).log_start, end = removed_ranges_end(&ranges);
-        if (first_base(dir, e->subject, index, arena) < (start < end ? start : end))
-            add_copy(m, (struct kept_size){e->id, index, replica_find_dir(m, log_dir_id(dir)), 0}, copies);
+        log_offset base = first_base(dir, e->subject, index, arena);
+        if (base < (start < end ? start : end))
+            add_copy(m, (struct kept_size){e->id, index, replica_find_dir(m, log_dir_id(dir)), 0},
+                     removed_ranges_within(&ranges, base, RANGE_OPEN), arena, copies);
     }
     partition_unref(p);
 }
@@ -59,7 +94,7 @@ void kept_copies_list(struct replica_manager *m, const struct image *image, stru
     struct kept_size *sizes = replica_kept_sizes(m, &count, &out->kept_up_to);
     for (size_t i = 0; i < count; i++)
         if (sizes[i].bytes > 0)
-            add_copy(m, sizes[i], &copies);
+            add_copy(m, sizes[i], kept_offsets(m, image, sizes[i]), arena, &copies);
     mem_free(sizes);
     int32_t events_count = 0;
     const struct event *events = events_list(image, arena, &events_count);
