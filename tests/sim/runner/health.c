@@ -5,6 +5,7 @@
 // and a broker's findings are those of its problem watch, which the linker routes through this file. They may
 // be PROBLEM_WATCH_MS old.
 #include "core/server/health/broker_stats.h"
+#include "raft/quorum.h"
 #include "tests/sim/runner/runner.h"
 #include "tests/sim/world/world_priv.h"
 
@@ -88,7 +89,8 @@ static void ask_broker(struct run *r, struct problems *list, struct sim_node *n)
 void run_health(struct run *r, struct problems *list)
 {
     struct sim_node *active = sim_cluster_active(r->sim.cluster);
-    if (!active || !answers(r, active)) {
+    // A deposed controller whose disk hangs has not stopped serving, but no longer answers as the active one.
+    if (!active || !quorum_is_active(sim_node_quorum(active)) || !answers(r, active)) {
         problems_add(list, PROBLEM_NO_CONTROLLER, OF_CLUSTER, NULL);
         return;
     }
