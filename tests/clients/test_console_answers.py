@@ -64,10 +64,14 @@ def test_a_stuck_partition_is_marked(node, page):
     for partition in 0, 1:
         brokers.produce("parcels", wire.batch([b"v"] * 9), partition)
     go(page, group="dispatch")
-    for offset, partitions in (1, 2), (1, 2), (5, 1):
+    for _ in range(2):  # two commits of an offset give a rate
         time.sleep(0.01)
-        monitoring.commit([node], "dispatch", "parcels", offset, partitions)
-    until("the mark", lambda: column(page, "Committed") == ["stuck 1", "5"])
+        monitoring.commit([node], "dispatch", "parcels", 1, 2)
+    until("a standstill", lambda: [row["outlook"] for row in monitoring.rows(node, "groups", group="dispatch")] == ["not reading"])
+    for offset in 5, 9:  # until the group has caught up in one partition, the other may only wait for its turn
+        time.sleep(0.01)
+        monitoring.commit([node], "dispatch", "parcels", offset, 1)
+    until("the mark", lambda: column(page, "Committed") == ["stuck 1", "9"])
     picture(page, "group-stuck")
     kraft.admin(node.address, "groups", "delete", "dispatch")
     until("the deletion", lambda: not monitoring.rows(node, "groups", group="dispatch"))
