@@ -201,6 +201,19 @@ static bool is_forced(const struct undo_user *u, const struct image *image, cons
     return slice_equal_str(loss->cause, LOSS_UNCLEAN_ELECTION) || (unharmed != 0 && (unharmed & active) == 0);
 }
 
+// A loss that begins behind all that the undo has brought back says nothing of those records.
+static bool spares_kept_records(const struct owed_partition *p, const struct record_loss *loss)
+{
+    return p->first_count > 0 && loss->from > p->batches[p->first_count - 1].offset;
+}
+
+static bool is_false_alarm(struct undo_user *u, const struct record_loss *loss)
+{
+    const struct owed_partition *p = &u->owed[loss->partition];
+    return (p->first_isr & ~hit_brokers(u) & ~(u->was_unpowered & u->was_down) & ~u->lacked_files) == 0 &&
+           sim_excused(u->sim, EXCUSE_FALSE_ALARM);
+}
+
 static void see_losses(struct undo_user *u, const struct image *image, struct arena *arena)
 {
     int32_t count = 0;
@@ -212,8 +225,7 @@ static void see_losses(struct undo_user *u, const struct image *image, struct ar
         if (loss->id == p->possible_loss)
             continue;
         if (!is_forced(u, image, loss) && u->event >= 0 && excuse_of(u, loss->partition) == EXCUSE_NONE &&
-            (p->first_isr & ~hit_brokers(u) & ~(u->was_unpowered & u->was_down) & ~u->lacked_files) == 0 &&
-            sim_excused(u->sim, EXCUSE_FALSE_ALARM)) {
+            (spares_kept_records(p, loss) || is_false_alarm(u, loss))) {
             p->possible_loss = loss->id;
             p->count = p->first_count; // later ones are loss-is-listed's
             p->served = 0;
