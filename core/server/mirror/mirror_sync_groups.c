@@ -6,10 +6,8 @@
 
 #include <stdlib.h>
 #include "core/protocol/gen/describe_share_group_offsets_request.h"
-#include "core/protocol/gen/describe_share_group_offsets_response.h"
-#include "core/protocol/gen/list_groups_response.h"
 #include "core/protocol/gen/offset_fetch_request.h"
-#include "core/protocol/gen/offset_fetch_response.h"
+#include "core/protocol/group_positions.h"
 
 #define SNAPSHOT_BYTES_MAX (256U << 20)
 #define BATCH_BYTES_MAX (128U << 20) // of the offsets of a batch
@@ -144,47 +142,29 @@ static void take_single_fetch(struct sync_task *t, const struct reading *reading
         send_reading(t, (struct reading){reading->groups + 1, reading->count - 1, reading->compare});
 }
 
+static void take_positions(struct sync_task *t, const struct reading *reading, struct position_walk w)
+{
+    struct synced_group *g = take_group(t, reading, w.group, w.error);
+    while (g && position_walk_next(&w))
+        take_offset(t, reading, g, w.at.error,
+                    (struct group_offset){hmap_get(&t->round.snapshot->topics, w.at.topic), w.at.partition,
+                                          offset_of(w.at.offset, w.at.tags), w.at.metadata});
+}
+
 static void take_fetch(struct sync_task *t, void *data, const void *response, int16_t version)
 {
     const struct kp_offset_fetch_response *in = response;
     if (version < FETCH_BATCHES_FROM)
         take_single_fetch(t, data, in);
-    for (int32_t k = 0; k < in->groups_count && k < SYNC_BATCH_GROUPS; k++) {
-        const struct kp_offset_fetch_response_offset_fetch_response_group *from = &in->groups[k];
-        struct synced_group *g = take_group(t, data, from->group_id, from->error_code);
-        for (int32_t i = 0; g && i < from->topics_count; i++) {
-            struct snapshot_topic *topic = hmap_get(&t->round.snapshot->topics, from->topics[i].name);
-            for (int32_t j = 0; j < from->topics[i].partitions_count; j++) {
-                const struct kp_offset_fetch_response_offset_fetch_response_partitions *p =
-                    &from->topics[i].partitions[j];
-                take_offset(t, data, g, p->error_code,
-                            (struct group_offset){topic, p->partition_index,
-                                                  offset_of(p->committed_offset, &p->unknown_tags),
-                                                  p->metadata});
-            }
-        }
-    }
+    for (int32_t k = 0; k < in->groups_count && k < SYNC_BATCH_GROUPS; k++)
+        take_positions(t, data, position_walk_of_commits(&in->groups[k]));
 }
 
 static void take_share_fetch(struct sync_task *t, void *data, const void *response, int16_t version)
 {
     const struct kp_describe_share_group_offsets_response *in = response;
-    for (int32_t k = 0; k < in->groups_count && k < SYNC_BATCH_GROUPS; k++) {
-        const struct kp_describe_share_group_offsets_response_describe_share_group_offsets_response_group
-            *from = &in->groups[k];
-        struct synced_group *g = take_group(t, data, from->group_id, from->error_code);
-        for (int32_t i = 0; g && i < from->topics_count; i++) {
-            struct snapshot_topic *topic = hmap_get(&t->round.snapshot->topics, from->topics[i].topic_name);
-            for (int32_t j = 0; j < from->topics[i].partitions_count; j++) {
-                const struct
-                    kp_describe_share_group_offsets_response_describe_share_group_offsets_response_partition
-                        *p = &from->topics[i].partitions[j];
-                take_offset(t, data, g, p->error_code,
-                            (struct group_offset){topic, p->partition_index,
-                                                  offset_of(p->start_offset, &p->unknown_tags), SLICE_NULL});
-            }
-        }
-    }
+    for (int32_t k = 0; k < in->groups_count && k < SYNC_BATCH_GROUPS; k++)
+        take_positions(t, data, position_walk_of_starts(&in->groups[k]));
 }
 
 static void send_reading(struct sync_task *t, struct reading reading)
@@ -261,7 +241,7 @@ static void add_groups(struct sync_task *t, const struct kp_list_groups_response
     struct offset_snapshot *s = t->round.snapshot;
     for (int32_t i = 0; i < in->groups_count && s->arena.used <= SNAPSHOT_BYTES_MAX; i++) {
         struct slice id = in->groups[i].group_id;
-        if (slice_equal_str(in->groups[i].protocol_type, "share") != share)
+        if (listed_group_is_share(&in->groups[i]) != share)
             continue;
         if (s->kind != SNAPSHOT_LOWERING && !sync__matches(t->groups, id)) {
             sync_names_add(&s->unmatched, id);

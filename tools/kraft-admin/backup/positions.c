@@ -1,18 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads the positions of all groups for a backup, and sets them for a restore.
 //
-// A position is the start offset of a share group, and the committed offset of any other. Only the requests
-// differ. In a series, each row of a share group has "share": true.
+// Only the requests differ between the kinds of groups (core/protocol/group_positions.h). In a series, each
+// row of a share group has "share": true.
 #include <fnmatch.h>
 
 #include "core/base/strbuf.h"
 #include "core/config/check.h"
 #include "core/protocol/gen/describe_share_group_offsets_request.h"
-#include "core/protocol/gen/describe_share_group_offsets_response.h"
 #include "core/protocol/gen/list_groups_request.h"
-#include "core/protocol/gen/list_groups_response.h"
 #include "core/protocol/gen/offset_fetch_request.h"
-#include "core/protocol/gen/offset_fetch_response.h"
+#include "core/protocol/group_positions.h"
 #include "tools/kraft-admin/backup/backup.h"
 #include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/session/group_batch.h"
@@ -35,9 +33,6 @@ static int list_groups(struct group_client *g, json_t **out)
 // ---- backup
 
 typedef struct kp_list_groups_response_listed_group listed_group;
-typedef struct kp_offset_fetch_response_offset_fetch_response_group fetched_group;
-typedef struct kp_describe_share_group_offsets_response_describe_share_group_offsets_response_group
-    fetched_share_group;
 
 // One request of each API to each broker that has such groups left.
 struct position_wave {
@@ -45,11 +40,6 @@ struct position_wave {
     void **commits; // of OffsetFetch
     void **starts;  // of DescribeShareGroupOffsets
 };
-
-static bool is_share_group(const listed_group *g)
-{
-    return text_equal_fold(g->group_type, "share");
-}
 
 // JSON has no place for any other name.
 static bool is_text(struct slice id)
@@ -69,7 +59,7 @@ static void ask_for_groups(struct arena *arena, const struct kp_list_groups_resp
         const listed_group *g = &listing->groups[i];
         if (!is_text(g->group_id))
             continue;
-        if (is_share_group(g)) {
+        if (listed_group_is_share(g)) {
             starts->groups[starts->groups_count].group_id = g->group_id;
             starts->groups[starts->groups_count++].topics_count = -1;
         } else {
@@ -82,21 +72,15 @@ static void ask_for_groups(struct arena *arena, const struct kp_list_groups_resp
     *for_starts = starts->groups_count > 0 ? starts : NULL;
 }
 
-static int check_group(struct slice id, int error, struct errmsg *why)
+// A single partition can fail too, since each of a share group's has a share coordinator of its own.
+static int check_group(struct position_walk w, struct errmsg *why)
 {
+    int error = w.error;
+    while (error == KE_NONE && position_walk_next(&w))
+        error = w.at.error;
     if (error == KE_NONE || error == KE_GROUP_ID_NOT_FOUND || error == KE_GROUP_AUTHORIZATION_FAILED)
         return 0;
-    return err_set(why, ERR_AGAIN, "group " SLICE_FMT ": %s", SLICE_ARG(id), kafka_error_name(error));
-}
-
-// Each of its partitions has a share coordinator of its own.
-static int error_of_share_group(const fetched_share_group *g)
-{
-    for (int32_t i = 0; i < g->topics_count; i++)
-        for (int32_t k = 0; k < g->topics[i].partitions_count; k++)
-            if (g->topics[i].partitions[k].error_code != KE_NONE)
-                return g->topics[i].partitions[k].error_code;
-    return g->error_code;
+    return err_set(why, ERR_AGAIN, "group " SLICE_FMT ": %s", SLICE_ARG(w.group), kafka_error_name(error));
 }
 
 static int check_groups(const struct kp_offset_fetch_response *commits,
@@ -104,9 +88,9 @@ static int check_groups(const struct kp_offset_fetch_response *commits,
 {
     int err = 0;
     for (int32_t i = 0; commits && err == 0 && i < commits->groups_count; i++)
-        err = check_group(commits->groups[i].group_id, commits->groups[i].error_code, why);
+        err = check_group(position_walk_of_commits(&commits->groups[i]), why);
     for (int32_t i = 0; starts && err == 0 && i < starts->groups_count; i++)
-        err = check_group(starts->groups[i].group_id, error_of_share_group(&starts->groups[i]), why);
+        err = check_group(position_walk_of_starts(&starts->groups[i]), why);
     return err;
 }
 
@@ -152,13 +136,6 @@ struct taking {
     const char *group;
 };
 
-static void begin_group(struct taking *t, struct slice id, int error)
-{
-    t->group = arena_printf(t->arena, SLICE_FMT, SLICE_ARG(id));
-    if (error == KE_GROUP_AUTHORIZATION_FAILED)
-        backup_note(t->left_out, GROUP_HIDDEN, t->group);
-}
-
 // Takes over `more`, the further keys of the row. A negative offset is no position.
 static void take_position(const struct taking *t, struct slice topic, partition_id index, log_offset offset,
                           json_t *more)
@@ -174,26 +151,15 @@ static void take_position(const struct taking *t, struct slice topic, partition_
     json_decref(more);
 }
 
-static void take_commits(struct taking *t, const fetched_group *g)
+static void take_group(struct taking *t, struct position_walk w)
 {
-    begin_group(t, g->group_id, g->error_code);
-    for (int32_t i = 0; i < g->topics_count; i++) {
-        for (int32_t k = 0; k < g->topics[i].partitions_count; k++) {
-            const struct kp_offset_fetch_response_offset_fetch_response_partitions *p =
-                &g->topics[i].partitions[k];
-            take_position(t, g->topics[i].name, p->partition_index, p->committed_offset,
-                          json_pack("{s:o}", "metadata", admin_text(p->metadata)));
-        }
-    }
-}
-
-static void take_starts(struct taking *t, const fetched_share_group *g)
-{
-    begin_group(t, g->group_id, g->error_code);
-    for (int32_t i = 0; i < g->topics_count; i++)
-        for (int32_t k = 0; k < g->topics[i].partitions_count; k++)
-            take_position(t, g->topics[i].topic_name, g->topics[i].partitions[k].partition_index,
-                          g->topics[i].partitions[k].start_offset, json_pack("{s:b}", "share", true));
+    t->group = arena_printf(t->arena, SLICE_FMT, SLICE_ARG(w.group));
+    if (w.error == KE_GROUP_AUTHORIZATION_FAILED)
+        backup_note(t->left_out, GROUP_HIDDEN, t->group);
+    while (position_walk_next(&w))
+        take_position(t, w.at.topic, w.at.partition, w.at.offset,
+                      w.starts ? json_pack("{s:b}", "share", true)
+                               : json_pack("{s:o}", "metadata", admin_text(w.at.metadata)));
 }
 
 static void note_odd_name(struct slice id, json_t *failed)
@@ -221,9 +187,9 @@ void positions_take(const struct fan_out *f, const struct position_answers *in, 
             const struct kp_offset_fetch_response *commits = wave->commits[i];
             const struct kp_describe_share_group_offsets_response *starts = wave->starts[i];
             for (int32_t k = 0; commits && k < commits->groups_count; k++)
-                take_commits(&t, &commits->groups[k]);
+                take_group(&t, position_walk_of_commits(&commits->groups[k]));
             for (int32_t k = 0; starts && k < starts->groups_count; k++)
-                take_starts(&t, &starts->groups[k]);
+                take_group(&t, position_walk_of_starts(&starts->groups[k]));
         }
     }
 }
