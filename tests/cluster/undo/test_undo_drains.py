@@ -72,11 +72,25 @@ def test_a_disk_has_the_last_copy_of_its_part_of_an_entry_with_two_trims(cluster
     assert 'has the last copy' in admin(brokers, *drain).stderr
 
 
-def test_trimmed_records_that_another_broker_keeps_too_are_not_named(cluster):
+def test_a_disk_has_the_last_copy_of_what_a_lowered_retention_removed_while_the_replica_was_there(cluster):
+    brokers, old, new = on_old_disk(cluster, QUICK, EACH_BATCH)
+    admin(brokers, 'topics', 'alter', TOPIC, '--config', 'retention.bytes=1', '--yes')
+    wait_for_sizes(brokers)
+    admin(brokers, 'partitions', 'move', TOPIC, '0', '--broker', '1', '--directory', str(new), '--wait')
+    write(brokers, 3)
+    kraft.wait_for('the second part', lambda: list(new.glob('*-delete/removed-4-5.tmp')))
+    kraft.wait_for('the warning', lambda: 'has the last copy' in admin(brokers, 'log-dirs', 'drain', '1', str(new), '--dry-run').stderr, 15, 0.2)
+
+
+@pytest.mark.parametrize('cause', ['trim', 'retention'])
+def test_removed_records_that_another_broker_keeps_too_are_not_named(cluster, cause):
     brokers = replicated.start(cluster, 3, extra=QUICK)
     brokers.create_topic(TOPIC, [[11, 12]], EACH_BATCH)
     write(brokers, 4)
-    trim(brokers, 3)
+    if cause == 'trim':
+        trim(brokers, 3)
+    else:
+        admin(brokers, 'topics', 'alter', TOPIC, '--config', 'retention.bytes=1', '--yes')
     kraft.wait_for('the kept segments', lambda: len(kept(brokers[11])) == len(kept(brokers[12])) == 3)
     drain = 'brokers', 'drain', '11', '--dry-run'
     kraft.wait_for('no warning', lambda: 'keeps' in (said := admin(brokers, *drain).stderr) and 'last copy' not in said, step=0.2)

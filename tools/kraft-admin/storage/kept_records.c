@@ -244,19 +244,20 @@ static bool is_drained(const struct inventory *inv, const struct entry_file *f)
     return b && b->info.drained;
 }
 
+// Only the leader has downloaded what was in the tier, so another replica's copy may begin later.
 static bool has_last_tail(const struct kept_records *k, const struct inventory *inv,
                           const struct entry_part *p)
 {
-    bool leaves = false;
+    log_offset leaves_from = INT64_MAX, stays_from = INT64_MAX;
     for (const struct entry_file *f = p->files; f < p->files + p->files_count; f++) {
         if (!entry_file_can_return(p, f))
             continue;
         if (is_leaving(k, f->broker, f->dir->path))
-            leaves = true;
+            leaves_from = f->item->offset < leaves_from ? f->item->offset : leaves_from;
         else if (!is_drained(inv, f))
-            return false;
+            stays_from = f->item->offset < stays_from ? f->item->offset : stays_from;
     }
-    return leaves;
+    return leaves_from < stays_from;
 }
 
 // The entries of the files that running brokers have set aside.

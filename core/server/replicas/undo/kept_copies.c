@@ -33,30 +33,6 @@ static void add_copy(struct replica_manager *m, struct kept_size size, struct re
     strbuf_add(copies, &copy, sizeof copy);
 }
 
-// The replicas follow an open range at their own pace, so only the beginnings of their copies compare.
-static struct removed_ranges kept_offsets(struct replica_manager *m, const struct image *image,
-                                          struct kept_size size)
-{
-    struct removed_ranges held = {0};
-    struct event e;
-    if (!event_find(image, size.event, &e) || e.type != EVENT_RECORDS_REMOVED)
-        return held;
-    char topic[KEPT_TOPIC_BYTES];
-    struct kept_log_name name = replica_kept_name(&e, size.partition, topic);
-    struct removed_ranges ranges = removal_of_partition(image, e.id, size.partition).ranges;
-    struct segment_files files = {0};
-    if (replica_manager_dir_is_online(m, size.dir))
-        (void)segment_files_kept(m->dirs[size.dir].dir, &name, &files);
-    for (const struct segment_file *s = files.items; s && s < files.items + files.count; s++) {
-        struct removed_ranges part =
-            removed_ranges_within(&ranges, s->base, removed_ranges_are_open(&ranges) ? RANGE_OPEN : s->end);
-        for (int32_t i = 0; i < part.count; i++)
-            removed_ranges_add(&held, part.items[i].from, part.items[i].to);
-    }
-    segment_files_fini(&files);
-    return held;
-}
-
 // From the files, since an idle log does not know its segments. RANGE_OPEN: it has none.
 static log_offset first_base(struct log_dir *dir, struct slice topic, partition_id index, struct arena *arena)
 {
@@ -66,6 +42,47 @@ static log_offset first_base(struct log_dir *dir, struct slice topic, partition_
     log_offset base = has_segment ? list.bases[0] : RANGE_OPEN;
     segment_list_fini(&list);
     return base;
+}
+
+// The first offset of the replica's segments if it is in this directory, and otherwise RANGE_OPEN.
+static log_offset live_base(struct replica_manager *m, const struct event *e, struct kept_size size,
+                            struct arena *arena)
+{
+    struct partition *p = replica_manager_find(m, &e->topic_id, size.partition);
+    bool is_here = p != NULL && partition_log_dir(p) == m->dirs[size.dir].dir;
+    partition_unref(p);
+    return is_here ? first_base(m->dirs[size.dir].dir, e->subject, size.partition, arena) : RANGE_OPEN;
+}
+
+static void add_within(struct removed_ranges *held, const struct removed_ranges *ranges, log_offset from,
+                       log_offset to)
+{
+    struct removed_ranges part = removed_ranges_within(ranges, from, to);
+    for (int32_t i = 0; i < part.count; i++)
+        removed_ranges_add(held, part.items[i].from, part.items[i].to);
+}
+
+// The replicas follow an open range at their own pace, so what a live log still has counts too. A directory
+// that the replica has left gets nothing more.
+static struct removed_ranges kept_offsets(struct replica_manager *m, const struct image *image,
+                                          struct kept_size size, struct arena *arena)
+{
+    struct removed_ranges held = {0};
+    struct event e;
+    if (!event_find(image, size.event, &e) || e.type != EVENT_RECORDS_REMOVED ||
+        !replica_manager_dir_is_online(m, size.dir))
+        return held;
+    char topic[KEPT_TOPIC_BYTES];
+    struct kept_log_name name = replica_kept_name(&e, size.partition, topic);
+    struct removed_ranges ranges = removal_of_partition(image, e.id, size.partition).ranges;
+    log_offset live = removed_ranges_are_open(&ranges) ? live_base(m, &e, size, arena) : RANGE_OPEN;
+    struct segment_files files = {0};
+    (void)segment_files_kept(m->dirs[size.dir].dir, &name, &files);
+    for (const struct segment_file *s = files.items; s && s < files.items + files.count; s++)
+        add_within(&held, &ranges, s->base, s->end);
+    add_within(&held, &ranges, live, RANGE_OPEN);
+    segment_files_fini(&files);
+    return held;
 }
 
 // Removed records that share a segment with later ones stay in the live log. A replica that was copied after
@@ -94,7 +111,7 @@ void kept_copies_list(struct replica_manager *m, const struct image *image, stru
     struct kept_size *sizes = replica_kept_sizes(m, &count, &out->kept_up_to);
     for (size_t i = 0; i < count; i++)
         if (sizes[i].bytes > 0)
-            add_copy(m, sizes[i], kept_offsets(m, image, sizes[i]), arena, &copies);
+            add_copy(m, sizes[i], kept_offsets(m, image, sizes[i], arena), arena, &copies);
     mem_free(sizes);
     int32_t events_count = 0;
     const struct event *events = events_list(image, arena, &events_count);
