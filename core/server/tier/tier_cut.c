@@ -168,8 +168,10 @@ static int save(struct cutting *c)
     rc = rc ? rc : walk(step, c->end, measure_cb, c);
     uint64_t evicted = 0;
     if (rc == 0 && !plog_cutoff_make_room(c->dir, c->missing_bytes, ASIDE_TAIL, &evicted))
-        rc = err_set(&step->msg, ERR_NOSPACE, "%s needs room for %llu bytes of them", log_dir_path(c->dir),
-                     (unsigned long long)c->missing_bytes);
+        rc = err_set(&step->msg, ERR_NOSPACE,
+                     "%s needs room for %llu bytes of them; free it, or run 'kraft-admin partitions move' to "
+                     "a larger disk",
+                     log_dir_path(c->dir), (unsigned long long)c->missing_bytes);
     p->env->aside_dropped += (int64_t)evicted;
     rc = rc ? rc : walk(step, c->end, save_cb, c);
     if (rc == 0 && c->missing_bytes > 0)

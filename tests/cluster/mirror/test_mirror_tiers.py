@@ -4,6 +4,7 @@ import json
 from pathlib import Path
 
 import hosts
+import monitoring
 import pytest
 import remote_wire
 import sites
@@ -134,6 +135,54 @@ def test_a_failback_cuts_nothing_while_the_store_lacks_an_object_of_the_tail(wes
     wait_equal(west, east, 'lacks')
     undo(east, 'lacks')
     assert west.values('lacks') == ['new', *tail]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize('step', ['move', 'save'])
+def test_a_tail_that_is_larger_than_its_disk(west, cluster, tmp_path, step):
+    try:
+        disk = hosts.Disk(str(tmp_path / 'disk'), 48 << 20)
+    except OSError:
+        pytest.skip('needs the right to mount a file system')
+    try:
+        name, small, large = f'large-{step}', f'{disk.path}/logs', f'{cluster.root}/large'
+        places = {'log.dirs': f'{small},{large}', 'metadata.log.dir': f'{cluster.root}/metadata'}
+        east = sites.Site([cluster.single(extra=sites.SINGLE | sites.tiering(tmp_path / 'store') | places)])
+        east.create_topic(name, [[1]], TIERED | {'internal.segment.bytes': 2 << 20, 'local.retention.bytes': 1})
+        east.admin('partitions', 'move', name, '0', '--broker', '1', '--directory', small, '--wait')
+        fork(east, west, name)
+        tail = [str(i).ljust(900_000, '.') for i in range(56)]
+        for first in range(0, len(tail), 8):
+            write(east, name, tail[first:first + 8])
+            wait_offset(east, name, remote_wire.LOCAL_START, first + 6)
+        assert west.admin('mirror', 'reverse', name, '--wait', '3', check=False).returncode == 1
+        until('the way out', lambda: "'kraft-admin partitions move' to a larger disk" in east.admin('health', check=False).stdout)
+        if step == 'move':
+            east.admin('partitions', 'move', name, '0', '--broker', '1', '--directory', large, '--wait')
+            wait_equal(west, east, name)
+            assert 'Brought back 56 records' in undo(east, name).stdout
+        else:
+            east.promote(name, '--force')
+            assert east.values(name) == tail
+            east.admin('topics', 'delete', name, '--yes')
+            west.admin('mirror', 'reverse', name)
+            wait_equal(west, east, name)
+    finally:
+        for node in cluster.nodes:
+            node.kill()
+        disk.remove()
+
+
+@pytest.mark.slow
+def test_a_drain_names_the_broker_that_alone_has_downloaded_a_tail(west, cluster, tmp_path):
+    east = sites.Site(monitoring.trio(cluster, settings=sites.SINGLE | sites.tiering(tmp_path / 'store')).nodes)
+    east.create_topic('fetched', [[1, 2]], TIERED | {'local.retention.bytes': 1})
+    fork(east, west, 'fetched')
+    write(east, 'fetched', values('tail', 8))
+    until('local retention', lambda: all(len(list(Path(east[n].data).glob('fetched-0/*.log'))) == 1 for n in (1, 2)))
+    west.admin('mirror', 'reverse', 'fetched')
+    until('both tails', lambda: all(list(Path(east[n].data).glob('fetched-0/*.cutoff')) for n in (1, 2)))
+    assert [n for n in (1, 2) if 'has the last copy' in east.admin('brokers', 'drain', str(n), '--dry-run').stderr] == [1]
 
 
 @pytest.mark.slow
