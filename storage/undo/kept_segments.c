@@ -198,6 +198,30 @@ int segment_file_read(const struct segment_file *s, struct vfs_file *file, struc
     return 0;
 }
 
+bool segment_file_is_from_epoch(struct vfs *fs, const struct segment_file *s, leader_epoch epoch)
+{
+    uint8_t header[BATCH_HEADER_BYTES];
+    struct vfs_file *file = NULL;
+    size_t got = 0;
+    if (epoch < 0 || fs->ops->open(fs, s->path, VFS_READ, &file, NULL) != 0)
+        return false;
+    int rc = fs->ops->pread(file, header, sizeof header, 0, &got);
+    vfs_file_unref(file);
+    return rc == 0 && got == sizeof header && batch_leader_epoch(header) >= epoch;
+}
+
+void segment_files_drop_from_epoch(struct vfs *fs, struct segment_files *list, leader_epoch epoch)
+{
+    size_t left = 0;
+    for (size_t i = 0; i < list->count; i++) {
+        if (segment_file_is_from_epoch(fs, &list->items[i], epoch))
+            mem_free(list->items[i].path);
+        else
+            list->items[left++] = list->items[i];
+    }
+    list->count = left;
+}
+
 // ---- transactions -----------------------------------------------------------------------------------------
 // A snapshot that cannot be read may have any transaction.
 bool segment_file_continues_transaction(struct vfs *fs, const struct segment_file *s, log_offset offset)

@@ -43,6 +43,10 @@ log_offset segment_files_first_lack(const struct segment_files *list, const stru
 // Takes a reference to `file`.
 int segment_file_read(const struct segment_file *s, struct vfs_file *file, struct segment_reader *r);
 
+// Whether the segment's first batch has this leader epoch or a later one. None has the epoch -1.
+bool segment_file_is_from_epoch(struct vfs *fs, const struct segment_file *s, leader_epoch epoch);
+void segment_files_drop_from_epoch(struct vfs *fs, struct segment_files *list, leader_epoch epoch);
+
 // Whether a transaction that began below `offset` is open at the base of a segment that is live or pending
 // deletion.
 bool segment_file_continues_transaction(struct vfs *fs, const struct segment_file *s, log_offset offset);

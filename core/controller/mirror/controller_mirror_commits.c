@@ -6,6 +6,7 @@
 #include "core/controller/controller_priv.h"
 #include "core/controller/controller_producer_ids.h"
 #include "core/controller/undo/cut_offsets.h"
+#include "core/controller/undo/records_removed.h"
 #include "core/metadata/mirror/mirror_old_rows.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/commit_mirror_request.h"
@@ -119,10 +120,11 @@ static void cut(struct controller *c, const struct image_topic *t, const struct 
                 const source_topic *in, size_t *rewritten, struct record_list *records)
 {
     struct topic_cuts cuts = cuts_of(c, t, origin, in);
-    if (!cut_offsets_set_back(c, &cuts, rewritten, records))
+    if (in->cuts_count == 0 || !cut_offsets_set_back(c, &cuts, rewritten, records))
         return;
+    struct removals removals = records_removed_of(c, t);
     bool *seen = arena_zalloc(c->arena, (size_t)origin->adopted + 1);
-    for (int32_t i = 0; i < in->cuts_count && records->count < RECORDS_MAX; i++) {
+    for (int32_t i = 0; i < in->cuts_count && records->count + (uint32_t)removals.count < RECORDS_MAX; i++) {
         partition_id index = in->cuts[i].partition_index;
         if (index < 0 || index >= origin->adopted || seen[index] || in->cuts[i].offset < 0)
             continue;
@@ -133,6 +135,8 @@ static void cut(struct controller *c, const struct image_topic *t, const struct 
         struct mirror_history source = mirror_history_of_cut(&in->cuts[i]);
         mirrored_partition_follow(&p, &source, mirrors__next_epoch(c, t, index, records), in->cuts[i].offset);
         mirrored_partition_write(records, c->image, topic_id(t), origin, index, &p);
+        for (int32_t k = 0; k < removals.count; k++)
+            removal_note_cut(records, c->image, removals.events[k].id, index, p.cut_offset, p.cut_epoch);
     }
 }
 

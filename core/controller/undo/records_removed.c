@@ -198,6 +198,21 @@ static void take_trim(struct controller *c, const struct kp_report_history_reque
                          slice_str(arena_printf(c->arena, "%lld", (long long)c->wall)));
 }
 
+// A lowered retention can outlast a failback. What it removes afterwards may have the offsets that its event
+// has kept for the tail, and one undo could bring back only one of the two. So it goes on in a new event,
+// whose ranges the leaders then open.
+static void continue_retention(struct controller *c, const struct event *e, struct record_list *records)
+{
+    const struct image_topic *t = image_topic(c->image, e->topic_id);
+    log_offset id = begin_event(c, t, "retention", e->by, c->wall, records).id;
+    for (const char *const *key = retention_keys; key < retention_keys + RETENTION_KEYS; key++) {
+        store_config(records, id, "before", *key, removal_config(c->image, e, "before", *key));
+        store_config(records, id, "after", *key, removal_config(c->image, e, "after", *key));
+    }
+    event_set_detail(records, e->id, REMOVAL_CONTINUED_KEY,
+                     slice_str(arena_printf(c->arena, "%lld", (long long)id)));
+}
+
 // Only the retention in force opens ranges, and a late report cannot close those.
 static void take_ranges(struct controller *c, const struct event *e,
                         const struct kp_report_history_request *in, struct record_list *records)
@@ -205,6 +220,10 @@ static void take_ranges(struct controller *c, const struct event *e,
     struct removals all = removals_of(c, e->subject, e->topic_id);
     const struct event *in_force = removals_in_force(&all);
     bool opens = in_force && in_force->id == e->id;
+    if (opens && !removal_is_of_present_round(c->image, e)) {
+        continue_retention(c, e, records);
+        return;
+    }
     int32_t count = removal_partition_count(c->image, e);
     const struct removed_range *ranges = ranges_in(c, in, opens ? REMOVAL_OPEN : REMOVAL_CLOSE, count);
     for (partition_id i = 0; i < count; i++) {
@@ -258,6 +277,11 @@ static struct refusal report(struct controller *c, const struct kp_report_histor
         return NO_REFUSAL;
     record_list_cut(records, before);
     return controller__refuse(c, KE_POLICY_VIOLATION, "The report changes too much at once.");
+}
+
+struct removals records_removed_of(struct controller *c, const struct image_topic *t)
+{
+    return removals_of(c, topic_name(t), topic_id(t));
 }
 
 // ---- describing -------------------------------------------------------------------------------------------

@@ -8,6 +8,8 @@
 
 // Adds an event for each topic whose retention is lowered by the records from number `first` on.
 void records_removed_store_events(struct controller *c, uint32_t first, struct record_list *records);
+// Those whose records the brokers keep.
+struct removals records_removed_of(struct controller *c, const struct image_topic *t);
 // What the trims of an event have removed so far, in words.
 struct slice records_removed_describe_trims(const struct image *image, const struct event *e,
                                             struct arena *arena);

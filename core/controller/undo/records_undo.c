@@ -100,7 +100,8 @@ static struct refusal check_order(struct controller *c, const struct event *e, l
                                           removal_config(c->image, other, "after", *key)) &&
                               !slice_equal(removal_config(c->image, other, "before", *key),
                                            removal_config(c->image, other, "after", *key));
-            if (other->id < e->id && (comes_back || has_set(c->image, other, *key)))
+            if (other->id < e->id &&
+                (comes_back || (has_set(c->image, other, *key) && !has_set(c->image, e, *key))))
                 *older = other->id;
         }
     }
@@ -141,6 +142,19 @@ static struct refusal restore_configs(struct controller *c, const struct event *
                               SLICE_ARG(out.responses[0].error_message));
 }
 
+// The event that has this retention up to a failback, if it can still be undone; -1 none.
+static log_offset find_continued(struct controller *c, const struct event *e)
+{
+    int32_t count = 0;
+    const struct event *events = events_about(c->image, e->subject, c->arena, &count);
+    for (const struct event *other = events; other < events + count; other++) {
+        struct slice in = event_detail(c->image, other->id, REMOVAL_CONTINUED_KEY);
+        if (other->state == EVENT_KEPT && in.len > 0 && private_state_take_number(&in) == e->id)
+            return other->id;
+    }
+    return -1;
+}
+
 static struct slice default_name(struct controller *c, const struct event *e)
 {
     const char *suffix = arena_printf(c->arena, "-undone-%lld", (long long)e->id);
@@ -177,12 +191,17 @@ struct refusal records_undo_begin(struct controller *c, const struct event *e, s
     if (older >= 0)
         retention = arena_printf(c->arena, "%sIt still keeps less by entry %lld: undo that next. ", retention,
                                  (long long)older);
+    log_offset continued = find_continued(c, e);
+    if (continued >= 0)
+        retention = arena_printf(
+            c->arena, "%sEntry %lld has what was removed before the mirror's switch: undo that too. ",
+            retention, (long long)continued);
     undo->outcome = slice_str(arena_printf(
         c->arena,
         "%s" OUTCOME_OF_RECORDS " from %.*s%s are in topic %.*s at their offsets, and stay until you "
         "delete it. A group starts there where it was when the entry began.%s%s%s",
         retention, SLICE_ARG(e->subject), *retention ? ", if any," : "", SLICE_ARG(undo->name),
-        removal_is_joined(c->image, e) ? " A group that came later starts at the first record." : "",
+        removal_has_later_parts(c->image, e) ? " A group that came later starts at the first record." : "",
         topic_undo_lost_share_groups(c, e), topic_undo_lost_readers(c, e, undo->name)));
     return NO_REFUSAL;
 }

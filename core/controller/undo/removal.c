@@ -41,9 +41,10 @@ bool removal_is_routine(const struct image *image, const struct event *e)
     return is_routine;
 }
 
-bool removal_is_joined(const struct image *image, const struct event *e)
+bool removal_has_later_parts(const struct image *image, const struct event *e)
 {
-    return !slice_is_null(event_detail(image, e->id, REMOVAL_JOINED_KEY));
+    return e->type == EVENT_RECORDS_REMOVED &&
+           (!removal_is_trim(image, e) || !slice_is_null(event_detail(image, e->id, REMOVAL_JOINED_KEY)));
 }
 
 int64_t removal_round(const struct image *image, log_offset id)
@@ -61,6 +62,31 @@ int64_t removal_present_round(const struct image *image, struct uuid topic)
 bool removal_is_of_present_round(const struct image *image, const struct event *e)
 {
     return removal_round(image, e->id) == removal_present_round(image, e->topic_id);
+}
+
+static bool reaches_beyond(const struct image *image, log_offset id, partition_id index, log_offset offset)
+{
+    struct removed_ranges ranges = removal_of_partition(image, id, index).ranges;
+    return removed_ranges_end(&ranges) > offset;
+}
+
+void removal_note_cut(struct record_list *records, const struct image *image, log_offset id,
+                      partition_id index, log_offset offset, leader_epoch epoch)
+{
+    char key[KEY_BYTES];
+    if (reaches_beyond(image, id, index, offset) && removal_cut_epoch(image, id, index) < 0)
+        event_set_detail(records, id, key_of("cut", index, key),
+                         slice_str(arena_printf(records->arena, "%lld %d", (long long)offset, epoch)));
+}
+
+// A range that was open at the cut may have ended below it.
+leader_epoch removal_cut_epoch(const struct image *image, log_offset id, partition_id index)
+{
+    char key[KEY_BYTES];
+    struct slice text = event_detail(image, id, key_of("cut", index, key));
+    if (text.len == 0 || !reaches_beyond(image, id, index, private_state_take_number(&text)))
+        return -1;
+    return (leader_epoch)private_state_take_number(&text);
 }
 
 struct former_retention removal_former_retention(const struct image *image, log_offset id)
@@ -99,7 +125,8 @@ const struct event *removals_in_force(const struct removals *r)
 {
     for (int32_t i = r->count - 1; i >= 0; i--) {
         const struct event *e = &r->events[i];
-        if (e->state == EVENT_KEPT && !removal_is_trim(r->image, e) && is_topic_as_left(r->image, e))
+        if (e->state == EVENT_KEPT && !removal_is_trim(r->image, e) && is_topic_as_left(r->image, e) &&
+            slice_is_null(event_detail(r->image, e->id, REMOVAL_CONTINUED_KEY)))
             return e;
     }
     return NULL;

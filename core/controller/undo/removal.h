@@ -9,6 +9,8 @@
 //   former = MS BYTES COMPACTED                       struct former_retention
 //   range PARTITION = TRIMS [FROM TO]...              TO is `open` for RANGE_OPEN
 //   joined = TIME                                     of the last later trim that has changed a range
+//   cut PARTITION = OFFSET EPOCH                      of the first failback that has cut into the ranges
+//   continued = ID                                    the event that has this retention in a later round
 //   undo = ATTEMPT NAME                               the undo that is under way
 //   clock = BEGAN [WHOLE]                             when that attempt began, and when its logs were whole
 //   expired = yes                                     an undo has taken expired offsets off the ranges
@@ -54,9 +56,10 @@ bool removal_is_possible(const struct image *image, const struct image_topic *t)
 bool removal_is_trim(const struct image *image, const struct event *e);
 bool removal_is_routine(const struct image *image, const struct event *e); // in any partition
 #define REMOVAL_JOINED_KEY SLICE_LIT("joined")
-// Whether later trims have joined it. They may have taken records from groups that had no position in a
-// partition when it began. Nobody knows which of those such a group had finished, so it gets them all.
-bool removal_is_joined(const struct image *image, const struct event *e);
+// Whether it has gone on after its beginning: later trims have joined it, or it is a lowered retention. It
+// may then have taken records from groups that had no position in a partition when it began. Nobody knows
+// which of those such a group had finished, so it gets them all.
+bool removal_has_later_parts(const struct image *image, const struct event *e);
 
 // A failback fences the topic, which begins a new round (mirrors.h), and may then give its offsets to other
 // records. So removals of different rounds share neither trims nor segments.
@@ -64,6 +67,12 @@ bool removal_is_joined(const struct image *image, const struct event *e);
 int64_t removal_round(const struct image *image, log_offset id);
 int64_t removal_present_round(const struct image *image, struct uuid topic);
 bool removal_is_of_present_round(const struct image *image, const struct event *e);
+#define REMOVAL_CONTINUED_KEY SLICE_LIT("continued")
+// Appends at most one record for a failback's cut, after which the log has the leader epochs from `epoch` on.
+void removal_note_cut(struct record_list *records, const struct image *image, log_offset id,
+                      partition_id index, log_offset offset, leader_epoch epoch);
+// From this leader epoch on, the log has other records at offsets of the ranges. -1: it has none.
+leader_epoch removal_cut_epoch(const struct image *image, log_offset id, partition_id index);
 
 // What the topic would keep without this removal and the lowered retentions before it. It goes on applying
 // to the kept segments. INT64_MAX: no limit.
@@ -79,7 +88,8 @@ bool removal_keeps(const struct image *image, const struct event *e);
 struct slice removal_config(const struct image *image, const struct event *e, const char *when,
                             const char *key);
 
-// The lowered retention that the topic still has; NULL none. Its ranges should be open.
+// The lowered retention that the topic still has; NULL none. Its ranges should be open, or else be continued
+// in an event of the present round.
 const struct event *removals_in_force(const struct removals *r);
 // The event that a trim by this principal joins; NULL none. One that has used up half its time takes no more,
 // nor does one of an earlier round, or one that began before the first share group.

@@ -151,8 +151,8 @@ static void put_back_in_undone_topics(struct group *g, const struct event *chang
         if (!to || !topic_partition(to, former->partition))
             continue;
         bool is_later = e->id > change->id;
-        if (!is_later &&
-            (!removal_is_joined(image, e) || offsets_find(offsets_of(g, topic_name(to)), former->partition)))
+        if (!is_later && (!removal_has_later_parts(image, e) ||
+                          offsets_find(offsets_of(g, topic_name(to)), former->partition)))
             continue;
         struct position p = *former;
         p.offset = rebuilt_offer_position(image, e->id, p.partition, is_later ? p.offset : 0);

@@ -251,7 +251,7 @@ static bool restore_group(struct shard *s, const struct image_topic *to, const s
     return is_restored;
 }
 
-// Each partition in which a group has state now, whether or not the event knows it (removal_is_joined).
+// Each partition in which a group has state now, whether or not the event knows it (removal_has_later_parts).
 static void add_present_partitions(struct shard *s, const struct event *e, struct positions *list)
 {
     size_t at = 0;
@@ -279,7 +279,7 @@ static bool restore_all(struct shard *s, const struct image_topic *to, struct po
 static bool restore(struct shard *s, const struct event *e, const struct image_topic *to)
 {
     struct positions present = {.arena = &s->scratch};
-    if (removal_is_joined(s->image, e))
+    if (removal_has_later_parts(s->image, e))
         add_present_partitions(s, e, &present);
     return restore_all(s, to, stored_positions(s, e->id)) && restore_all(s, to, present);
 }
@@ -306,7 +306,7 @@ void share_positions_set_starts(struct shard *s, struct share_group_action *a)
             !positions_find_undo(s->image, to, &e))
             continue;
         bool starts_first =
-            removal_is_joined(s->image, &e) && has_state_in(group_find(s, a->group_id), e.topic_id);
+            removal_has_later_parts(s->image, &e) && has_state_in(group_find(s, a->group_id), e.topic_id);
         for (int32_t k = i;
              starts_first && k < a->partitions.count && uuid_equal(a->partitions.items[k].topic, to); k++)
             a->starts[k] = rebuilt_offer_position(s->image, e.id, a->partitions.items[k].index, 0);

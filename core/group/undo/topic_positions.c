@@ -157,7 +157,7 @@ int16_t topic_positions_defer(struct shard *s, struct shard_call *call, bool can
 
 // ---- the undo
 
-// The first offset, wherever a group has a position in the event's topic now (removal_is_joined).
+// The first offset, wherever a group has a position in the event's topic now (removal_has_later_parts).
 static void add_first_offsets(struct shard *s, const struct event *e, const struct image_topic *to,
                               struct positions *list)
 {
@@ -189,7 +189,7 @@ static void restore(struct shard *s, const struct event *e, struct topic_event *
         positions_add(&list, t->unstored.items[i]);
     if (t->unstored.count == 0)
         positions_read(&list, s->image, t->id, s->partition);
-    if (removal_is_joined(s->image, e))
+    if (removal_has_later_parts(s->image, e))
         add_first_offsets(s, e, to, &list);
     for (struct position *p = list.items; p && p < list.items + list.count; p++) {
         if (e->type == EVENT_RECORDS_REMOVED) { // the new topic has only a part of the offsets

@@ -263,3 +263,18 @@ def test_a_group_that_was_reset_or_deleted_before_a_trim_goes_on_at_its_former_o
     for ids in {'together': [[trim, *changes]], 'group first': [changes, [trim]], 'trim first': [[trim], changes]}[order]:
         site.admin('undo', *ids)
     assert [site.committed(group, f'{JOBS}-undone-{trim}') for group in groups] == [2, 2]
+
+
+def test_groups_that_are_younger_than_a_lowered_retention_skip_nothing(cluster):
+    site = sites.Site([cluster.single(extra=sites.SINGLE | QUEUES | {'offsets.topic.num.partitions': 1})])
+    site.create_topic(JOBS, [[1]], {'internal.segment.bytes': 1024})
+    site.write(JOBS, b'0')
+    site.admin('groups', 'reset-offsets', 'old-queue', '--share', '--topic', JOBS, '--to-offset', '0')
+    site.admin('topics', 'alter', JOBS, '--config', 'retention.bytes=1', '--yes')
+    for kind in (WORKERS, '--share'), ('young',):
+        site.admin('groups', 'reset-offsets', *kind, '--topic', JOBS, '--to-offset', '0')
+    site.write(JOBS, *[b'%600d' % n for n in range(1, 5)])
+    kraft.wait_for('the removal', lambda: site.offset(JOBS, sites.EARLIEST) == 4)
+    site.admin('undo', entry_of(site, JOBS)['id'], '--as', 'expired')
+    assert site.committed('young', 'expired') == 0
+    assert work(site, 4, 'expired') == [0, 1, 2, 3]

@@ -297,22 +297,6 @@ static bool is_needed(const struct broker_env *env, struct waiting_copy *copy)
     return copy->to_the_end || removed_ranges_next(&copy->ranges, s->base) < s->end;
 }
 
-// After a failback, the segment may have other records at the offsets that the event has kept before.
-static bool is_kept_from_earlier_round(const struct image *image, const struct event *e,
-                                       const struct waiting_copy *copy)
-{
-    struct removed_ranges part = removed_ranges_within(&copy->ranges, copy->segment.base, copy->segment.end);
-    if (part.count == 0 || removal_is_of_present_round(image, e))
-        return false;
-    char topic[KEPT_TOPIC_BYTES];
-    struct kept_log_name name = replica_kept_name(e, copy->index, topic);
-    struct segment_files kept = {0};
-    bool is_kept = segment_files_kept(copy->dir, &name, &kept) == 0 &&
-                   segment_files_first_lack(&kept, &part) == RANGE_OPEN;
-    segment_files_fini(&kept);
-    return is_kept;
-}
-
 // The newest event that needs a segment that is pending deletion gets the file itself, so it comes last.
 // False: try again.
 static bool keep_segment(const struct broker_env *env, const struct removals *all,
@@ -332,7 +316,8 @@ static bool keep_segment(const struct broker_env *env, const struct removals *al
                                           .segment = *s,
                                           .ranges = ranges};
         if (is_needed(env, &copies[i]) &&
-            !is_kept_from_earlier_round(all->image, &all->events[i], &copies[i]))
+            !segment_file_is_from_epoch(env->vfs, s,
+                                        removal_cut_epoch(all->image, copies[i].event, owner->index)))
             last = i;
         else
             copies[i].dir = NULL;

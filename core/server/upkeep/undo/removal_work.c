@@ -138,12 +138,13 @@ static bool is_in_force(const struct removals *all, const struct event *e)
     return false;
 }
 
-// A trim's range stays open until something else moves the log start, or its undo begins.
+// A trim's range stays open until something else moves the log start, or its undo begins. It also ends with
+// its round, because the failback's cut can lower the log start.
 static bool prepare_ranges(struct removal_work *w, const struct removals *all, const struct event *e)
 {
     const struct image *image = all->image;
     bool is_trim = removal_is_trim(image, e), opens = !is_trim && is_in_force(all, e);
-    bool may_stay_open = is_trim && e->state == EVENT_KEPT;
+    bool may_stay_open = is_trim && e->state == EVENT_KEPT && removal_is_of_present_round(image, e);
     int32_t count = removal_partition_count(image, e);
     begin_report(w, e, count < REMOVAL_DETAILS_MAX ? count : REMOVAL_DETAILS_MAX);
     for (partition_id i = 0; i < count && w->report.details_count < REMOVAL_DETAILS_MAX; i++) {
@@ -229,8 +230,8 @@ static void find_kept(const struct removal_work *w, const struct kept_log_name *
 }
 
 // False: it is worth waiting. The live segments are listed first, so none slips between the two lists.
-static bool begin_rebuilt_log(struct removal_work *w, const struct event *e, partition_id index,
-                              const struct removed_ranges *ranges)
+static bool begin_rebuilt_log(struct removal_work *w, const struct image *image, const struct event *e,
+                              partition_id index, const struct removed_ranges *ranges)
 {
     struct rebuild *s = &w->rebuild;
     char topic[KEPT_TOPIC_BYTES];
@@ -239,6 +240,7 @@ static bool begin_rebuilt_log(struct removal_work *w, const struct event *e, par
         return false;
     struct sources found = {0};
     find_live(w, &name, removed_ranges_end(ranges), &found);
+    segment_files_drop_from_epoch(w->manager->env->vfs, &found.files, removal_cut_epoch(image, e->id, index));
     find_kept(w, &name, &found);
     mono_us waited = node_clock(w->manager->env->node) - s->began;
     bool lacks = segment_files_first_lack(&found.files, ranges) != RANGE_OPEN;
@@ -268,13 +270,13 @@ static void end_turn(struct rebuild *s)
     s->turn++;
 }
 
-static struct task_next rebuild_log(struct removal_work *w, const struct event *e, partition_id index,
-                                    const struct removed_ranges *ranges)
+static struct task_next rebuild_log(struct removal_work *w, const struct image *image, const struct event *e,
+                                    partition_id index, const struct removed_ranges *ranges)
 {
     struct replica_manager *m = w->manager;
     struct rebuild *s = &w->rebuild;
     struct errmsg why = {""};
-    if (s->rebuilt == NULL && !begin_rebuilt_log(w, e, index, ranges))
+    if (s->rebuilt == NULL && !begin_rebuilt_log(w, image, e, index, ranges))
         return task_later(AGAIN_MS);
     int err = s->rebuilt != NULL ? rebuilt_log_step(s->rebuilt, replica_kept_process(m),
                                                     node_wall(m->env->node), &s->offer, &why)
@@ -357,7 +359,7 @@ static struct task_next go_on_rebuilding(struct removal_work *w, const struct im
         if (ranges.count > 0 && hmap_get_u64(&w->built, (uint64_t)index) == NULL &&
             !(s->method != REBUILD_LINKING && rebuilt_offer_find(image, e->id, index, s->attempt, &best) &&
               rebuilt_offer_is_whole(&best, &ranges)))
-            return rebuild_log(w, e, index, &ranges);
+            return rebuild_log(w, image, e, index, &ranges);
     }
     begin_report(w, e, 1);
     add_detail(w, REMOVAL_ANSWERED, arena_printf(&w->arena, "%lld %d", (long long)s->attempt, s->obstacle));
