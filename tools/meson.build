@@ -51,7 +51,7 @@ admin_sources = files(
   'kraft-admin/session/dry_run.c', 'kraft-admin/session/habits.c', 'kraft-admin/session/watch.c',
   'kraft-admin/session/admin.c', 'kraft-admin/session/denial.c', 'kraft-admin/session/group_client.c',
   'kraft-admin/session/group_rows.c', 'kraft-admin/session/inventory.c', 'kraft-admin/session/names.c',
-  'kraft-admin/session/replica_pages.c',
+  'kraft-admin/session/replica_pages.c', 'kraft-admin/session/result.c',
   'kraft-admin/session/no_quorum.c', 'kraft-admin/session/profile.c', 'kraft-admin/session/profile_options.c',
   'kraft-admin/session/asking.c', 'kraft-admin/session/group_batch.c', 'kraft-admin/session/impact_report.c',
   'kraft-admin/session/releases.c', 'kraft-admin/session/session.c', 'kraft-admin/session/waiting.c',

@@ -30,6 +30,7 @@ struct asking {
     struct kclient *client;
     const struct kclient_question *question, *next_question; // of this round and the next
     enum kclient_patience patience;
+    struct kclient_limits limits;
     struct kclient_item **open; // those that are not settled
     size_t count;
     int32_t items_max;            // in one request
@@ -137,8 +138,10 @@ struct kclient_item *kclient_answered(const struct kclient_part *part, struct sl
 static int call_any(struct asking *s, int api_key, int version, const void *request, void *response)
 {
     struct kclient_conn *conn = NULL;
-    int rc = kclient_any(s->client, &conn, &s->lost);
-    return rc ? rc : kclient_call(conn, api_key, version, request, response, &s->arena, &s->lost);
+    int rc = kclient_any_within(s->client, s->limits, &conn, &s->lost);
+    return rc ? rc
+              : kclient_call_within(conn, s->limits, api_key, version, request, response, &s->arena,
+                                    &s->lost);
 }
 
 // `error` says why, if there is no node.
@@ -283,7 +286,7 @@ static void take_outcome(struct asking *s, const struct kclient_node_call *call)
 
 static void run_round(struct asking *s)
 {
-    struct kclient_calls calls = {.arena = &s->arena};
+    struct kclient_calls calls = {.arena = &s->arena, .limits = s->limits};
     look_up(s);
     sort_items(s);
     for (size_t at = 0; at < s->count;)
@@ -328,8 +331,9 @@ static bool may_retry(struct kclient *c, struct kclient_retries retries, int64_t
         *since_ms = now;
     if (brief && c->gave_up_ms != 0 && now - c->gave_up_ms < BRIEF_REST_MS)
         return false;
-    if (now - *since_ms > c->opts.timeout_ms || (brief && now - *since_ms > BRIEF_MS) ||
-        (c->deadline_ms != 0 && now >= c->deadline_ms) ||
+    if (now - *since_ms > kclient_timeout_ms(&c->opts, retries.limits) ||
+        (brief && now - *since_ms > BRIEF_MS) ||
+        (retries.limits.deadline_ms != 0 && now >= retries.limits.deadline_ms) ||
         (retries.are_futile && retries.are_futile(retries.context, *since_ms))) {
         c->gave_up_ms = now;
         return false;
@@ -344,6 +348,7 @@ int kclient_ask(struct kclient *c, const struct kclient_question *question, stru
                        .question = question,
                        .next_question = question,
                        .patience = retries.patience,
+                       .limits = retries.limits,
                        .count = count,
                        .items_max = question->items_max};
     s.open = (struct kclient_item **)mem_calloc(count + 1, sizeof(struct kclient_item *));
@@ -367,7 +372,7 @@ int kclient_ask(struct kclient *c, const struct kclient_question *question, stru
         if (s.count == 0 || !may_retry(c, retries, &since_ms))
             break;
         (void)nanosleep(&(struct timespec){.tv_nsec = PAUSE_MS * 1000000L}, NULL);
-        (void)kclient_refresh_addresses(c, NULL); // a broker may be back at another one
+        (void)kclient_refresh_addresses(c, s.limits, NULL); // a broker may be back at another one
         for (size_t i = 0; i < s.count; i++)
             s.open[i]->node = KCLIENT_LOOK_UP;
     }

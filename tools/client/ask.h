@@ -56,6 +56,7 @@ struct kclient_retries {
     enum kclient_patience patience;
     bool (*are_futile)(void *context, int64_t since_ms); // asked before each; may be NULL
     void *context;
+    struct kclient_limits limits; // of each request; the timeout is also that of the retries
 };
 
 // Returns 0 if no item has an `err`. Otherwise one of them, with its message: that of a connection, or else

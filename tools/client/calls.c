@@ -18,6 +18,7 @@ struct trip {
 
 struct lane {
     const struct kclient *client;
+    struct kclient_limits limits;
     struct kclient_broker *broker;
     struct trip *first, *last;
     struct arena arena; // trips, frames and messages
@@ -39,17 +40,19 @@ static void *run_lane(void *data)
 {
     struct lane *l = data;
     struct errmsg why = {""};
-    int lost = kclient_reach(l->client, l->broker, &why);
+    int lost = kclient_reach(l->client, l->limits, l->broker, &why);
     for (struct trip *t = l->first; t; t = t->next) {
         struct kclient_node_call *call = t->call;
-        if (lost == 0 && l->client->deadline_ms != 0 && kclient_now_ms() >= l->client->deadline_ms)
+        if (lost == 0 && l->limits.deadline_ms != 0 && kclient_now_ms() >= l->limits.deadline_ms)
             lost = err_set(&why, ERR_CANCELED, "no time was left to ask broker %d", call->node);
         call->err = lost;
         if (lost == 0 && call->request) {
-            l->broker->conn->opts.timeout_ms += call->extra_wait_ms;
+            struct kclient_options *opts = &l->broker->conn->opts;
+            int usual_ms = opts->timeout_ms;
+            opts->timeout_ms = kclient_timeout_ms(opts, l->limits) + call->extra_wait_ms;
             call->err = kclient_exchange(l->broker->conn, call->api_key, &call->version, call->request,
                                          &t->frame, &l->arena, &why);
-            l->broker->conn->opts.timeout_ms -= call->extra_wait_ms;
+            opts->timeout_ms = usual_ms;
             lost = l->broker->conn->fd < 0 ? call->err : 0;
         }
         if (call->err != 0)
@@ -97,7 +100,7 @@ static int learn_addresses(struct kclient *c, const struct kclient_calls *list, 
 {
     for (const struct kclient_node_call *call = list->first; call; call = call->next)
         if (!kclient_find_broker(c, call->node))
-            return kclient_refresh_addresses(c, err);
+            return kclient_refresh_addresses(c, list->limits, err);
     return 0;
 }
 
@@ -120,6 +123,7 @@ struct kclient_node_call *kclient_calls_run(struct kclient *c, const struct kcli
         *(l->last ? &l->last->next : &l->first) = t;
         l->last = t;
         l->client = c;
+        l->limits = list->limits;
         l->broker = b;
     }
     start_threads(lanes, count);

@@ -18,9 +18,10 @@ struct kclient_node_call {
     void *response;      // NULL with an error
 };
 
-// Start with only `arena` set, which holds the calls and their responses.
+// Start with `arena`, which holds the calls and their responses, and perhaps with `limits`.
 struct kclient_calls {
     struct arena *arena;
+    struct kclient_limits limits;
     struct kclient_node_call *first, *last;
 };
 

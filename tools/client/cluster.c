@@ -90,10 +90,10 @@ static int dial_within(const struct kclient *c, const char *host, uint16_t port,
 }
 
 // Tries the addresses in rounds of growing patience, until each has had the whole timeout.
-static int dial_any(struct kclient *c, struct address *list, size_t count, struct errmsg *err)
+static int dial_any(struct kclient *c, int timeout_ms, struct address *list, size_t count, struct errmsg *err)
 {
     int rc = ERR_TIMEOUT;
-    for (int round = 0, left = c->opts.timeout_ms, ms; left > 0; round++, left -= ms) {
+    for (int round = 0, left = timeout_ms, ms; left > 0; round++, left -= ms) {
         ms = count == 1 || round == 2 ? left : round == 0 ? FIRST_TRY_MS : SECOND_TRY_MS;
         ms = ms < left ? ms : left;
         for (struct address *a = list; a < list + count; a++) {
@@ -109,12 +109,12 @@ static int dial_any(struct kclient *c, struct address *list, size_t count, struc
     return rc;
 }
 
-static int dial_bootstrap(struct kclient *c, struct errmsg *err)
+static int dial_bootstrap(struct kclient *c, int timeout_ms, struct errmsg *err)
 {
     size_t count = 0;
     struct address *list = mem_calloc(strlen(c->bootstrap) / 2 + 1 + c->brokers_count, sizeof *list);
     int rc = list_addresses(c, list, &count, err);
-    rc = rc ? rc : dial_any(c, list, count, err);
+    rc = rc ? rc : dial_any(c, timeout_ms, list, count, err);
     mem_free(list);
     return rc;
 }
@@ -126,7 +126,7 @@ int kclient_open(struct kclient **out, const char *bootstrap, const struct kclie
     c->opts = *opts;
     c->bootstrap = mem_strdup(bootstrap);
     c->controller = -1;
-    int rc = dial_bootstrap(c, err);
+    int rc = dial_bootstrap(c, opts->timeout_ms, err);
     if (rc) {
         kclient_close(c);
         return rc;
@@ -165,12 +165,34 @@ void kclient_set_timeout(struct kclient *c, int timeout_ms)
             c->brokers[i].conn->opts.timeout_ms = timeout_ms;
 }
 
+int kclient_timeout_ms(const struct kclient_options *opts, struct kclient_limits limits)
+{
+    return limits.timeout_ms > 0 && limits.timeout_ms < opts->timeout_ms ? limits.timeout_ms
+                                                                         : opts->timeout_ms;
+}
+
+int kclient_call_within(struct kclient_conn *c, struct kclient_limits limits, int api_key, int version,
+                        const void *request, void *response, struct arena *arena, struct errmsg *err)
+{
+    int usual_ms = c->opts.timeout_ms;
+    c->opts.timeout_ms = kclient_timeout_ms(&c->opts, limits);
+    int rc = kclient_call(c, api_key, version, request, response, arena, err);
+    c->opts.timeout_ms = usual_ms;
+    return rc;
+}
+
 int kclient_any(struct kclient *c, struct kclient_conn **out, struct errmsg *err)
+{
+    return kclient_any_within(c, KCLIENT_NO_LIMITS, out, err);
+}
+
+int kclient_any_within(struct kclient *c, struct kclient_limits limits, struct kclient_conn **out,
+                       struct errmsg *err)
 {
     if (!c->first || c->first->fd < 0) {
         kclient_hangup(c->first);
         c->first = NULL;
-        int rc = dial_bootstrap(c, err);
+        int rc = dial_bootstrap(c, kclient_timeout_ms(&c->opts, limits), err);
         if (rc)
             return rc;
     }
@@ -211,18 +233,18 @@ static void take_brokers(struct kclient *c, const struct kp_metadata_response *r
     c->cluster_id = r->cluster_id.len > 0 ? slice_dup_str(r->cluster_id) : NULL;
 }
 
-int kclient_refresh_addresses(struct kclient *c, struct errmsg *err)
+int kclient_refresh_addresses(struct kclient *c, struct kclient_limits limits, struct errmsg *err)
 {
     struct kp_metadata_request q;
     struct kp_metadata_response r;
     struct kclient_conn *conn;
     struct arena arena;
-    int rc = kclient_any(c, &conn, err);
+    int rc = kclient_any_within(c, limits, &conn, err);
     if (rc)
         return rc;
     kp_metadata_request_init(&q); // no topics
     arena_init(&arena);
-    rc = kclient_call(conn, KP_API_METADATA, -1, &q, &r, &arena, err);
+    rc = kclient_call_within(conn, limits, KP_API_METADATA, -1, &q, &r, &arena, err);
     if (rc == 0)
         take_brokers(c, &r);
     arena_fini(&arena);
@@ -231,25 +253,37 @@ int kclient_refresh_addresses(struct kclient *c, struct errmsg *err)
 
 int kclient_refresh(struct kclient *c, struct errmsg *err)
 {
+    return kclient_refresh_within(c, KCLIENT_NO_LIMITS, err);
+}
+
+int kclient_refresh_within(struct kclient *c, struct kclient_limits limits, struct errmsg *err)
+{
     for (size_t i = 0; i < c->brokers_count; i++)
         c->brokers[i].silent = false;
-    return kclient_refresh_addresses(c, err);
+    return kclient_refresh_addresses(c, limits, err);
 }
 
 int kclient_node(struct kclient *c, node_id id, struct kclient_conn **out, struct errmsg *err)
 {
+    return kclient_node_within(c, KCLIENT_NO_LIMITS, id, out, err);
+}
+
+int kclient_node_within(struct kclient *c, struct kclient_limits limits, node_id id,
+                        struct kclient_conn **out, struct errmsg *err)
+{
     int rc;
-    if (!kclient_find_broker(c, id) && (rc = kclient_refresh(c, err)))
+    if (!kclient_find_broker(c, id) && (rc = kclient_refresh_within(c, limits, err)))
         return rc;
     struct kclient_broker *b = kclient_find_broker(c, id);
     if (!b)
         return err_set(err, ERR_NOTFOUND, "the cluster has no live broker %d", id);
-    if ((rc = kclient_reach(c, b, err)) == 0)
+    if ((rc = kclient_reach(c, limits, b, err)) == 0)
         *out = b->conn;
     return rc;
 }
 
-int kclient_reach(const struct kclient *c, struct kclient_broker *b, struct errmsg *err)
+int kclient_reach(const struct kclient *c, struct kclient_limits limits, struct kclient_broker *b,
+                  struct errmsg *err)
 {
     node_id id = b->id;
     int rc;
@@ -257,9 +291,10 @@ int kclient_reach(const struct kclient *c, struct kclient_broker *b, struct errm
         kclient_hangup(b->conn);
         b->conn = NULL;
     }
-    if (!b->conn && c->dial_ms && b->silent)
+    int dial_ms = limits.dial_ms ? limits.dial_ms : c->opts.dial_ms;
+    if (!b->conn && dial_ms && b->silent)
         return err_set(err, ERR_TIMEOUT, "broker %d does not answer", id);
-    int dial_ms = c->dial_ms ? c->dial_ms : c->opts.timeout_ms;
+    dial_ms = dial_ms ? dial_ms : kclient_timeout_ms(&c->opts, limits);
     if (!b->conn && (rc = dial_within(c, b->host, b->port, id, dial_ms, &b->conn, err))) {
         b->silent = rc == ERR_TIMEOUT;
         err_prefix(err, "broker %d advertises %s:%u", id, b->host, b->port);

@@ -16,12 +16,14 @@
 #define HEADER_BYTES_MAX (64 << 20) // the header of an export lists every log of its node
 
 static int fetch_once(struct kclient_conn *conn, const struct kp_copy_metadata_request *request,
-                      struct metadata_copy *copy, struct errmsg *msg)
+                      struct metadata_copy *copy, int16_t *refusal, struct errmsg *msg)
 {
     struct kp_copy_metadata_response response;
     struct arena arena;
     arena_init(&arena);
     int err = kclient_call(conn, KP_API_COPY_METADATA, -1, request, &response, &arena, msg);
+    if (refusal)
+        *refusal = err == 0 ? response.error_code : KE_NONE;
     if (err == 0 && response.error_code != KE_NONE)
         err =
             err_set(msg, response.error_code == KE_REQUEST_TIMED_OUT ? ERR_BUSY : ERR_STATE, "%s: " SLICE_FMT,
@@ -33,14 +35,14 @@ static int fetch_once(struct kclient_conn *conn, const struct kp_copy_metadata_r
 }
 
 int copy_fetch(struct kclient_conn *conn, const struct kp_copy_metadata_request *request,
-               struct metadata_copy *copy, struct errmsg *msg)
+               struct metadata_copy *copy, int16_t *refusal, struct errmsg *msg)
 {
     if (kclient_version(conn, KP_API_COPY_METADATA, -1) < 0)
         return err_set(msg, ERR_UNSUPPORTED,
                        "it runs Apache Kafka or an older Kraft, which cannot send a copy");
     int64_t deadline = kclient_now_ms() + conn->opts.timeout_ms;
     int err;
-    while ((err = fetch_once(conn, request, copy, msg)) == ERR_BUSY && kclient_now_ms() < deadline)
+    while ((err = fetch_once(conn, request, copy, refusal, msg)) == ERR_BUSY && kclient_now_ms() < deadline)
         (void)usleep(BUSY_PAUSE_US);
     return err;
 }

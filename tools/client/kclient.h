@@ -48,6 +48,7 @@ struct kclient_options {
     // May be NULL. Asked several times a second during a wait; true ends the wait as a timeout does.
     bool (*is_cancelled)(void *context);
     void *context; // for is_cancelled
+    int dial_ms;   // of a cluster's calls that have none of their own; see kclient_limits
 };
 
 int64_t kclient_now_ms(void); // monotonic
@@ -141,12 +142,18 @@ struct kclient {
     size_t brokers_count;           // of them
     node_id controller;             // as of the last refresh; -1: none
     char *cluster_id;               // as of the last refresh; may be NULL
-    // If not 0, kclient_node gives up on a broker that does not answer a new connection within this time, and
-    // does not try it again before the next refresh. For requests whose answer is optional.
-    int dial_ms;
-    int64_t deadline_ms; // if not 0, no call begins after this time
-    int64_t gave_up_ms;  // when kclient_ask last ran out of patience; 0: never
+    int64_t gave_up_ms;             // when kclient_ask last ran out of patience; 0: never
 };
+
+// For a call that must end sooner than the client's options demand. A field that is 0 sets no limit.
+struct kclient_limits {
+    int timeout_ms; // for connecting, and for each response
+    // A broker that does not answer a new connection within this time is not tried again before the next
+    // refresh. For requests whose answer is optional.
+    int dial_ms;
+    int64_t deadline_ms; // no request of calls.h or ask.h begins after this time
+};
+#define KCLIENT_NO_LIMITS ((struct kclient_limits){0})
 
 // Connects to the first address of "host:port,host" that answers; the default port is 9092. An address that
 // is silent for a second is put off until the others were tried. ERR_INVALID: the list cannot be read;
@@ -155,7 +162,7 @@ int kclient_open(struct kclient **out, const char *bootstrap, const struct kclie
                  struct errmsg *err);
 void kclient_close(struct kclient *c); // NULL allowed
 
-// Changes the timeout of the client and of its open connections.
+// Changes the timeout of the client and of its open connections for good.
 void kclient_set_timeout(struct kclient *c, int timeout_ms);
 
 // A live connection to some broker (the bootstrap one, or a new one where that has broken).
@@ -165,11 +172,22 @@ int kclient_refresh(struct kclient *c, struct errmsg *err);
 // A live connection to a broker of the last refresh. ERR_NOTFOUND: the cluster has no such broker.
 int kclient_node(struct kclient *c, node_id id, struct kclient_conn **out, struct errmsg *err);
 
+// The same three within limits, and kclient_call within them.
+int kclient_any_within(struct kclient *c, struct kclient_limits limits, struct kclient_conn **out,
+                       struct errmsg *err);
+int kclient_refresh_within(struct kclient *c, struct kclient_limits limits, struct errmsg *err);
+int kclient_node_within(struct kclient *c, struct kclient_limits limits, node_id id,
+                        struct kclient_conn **out, struct errmsg *err);
+int kclient_call_within(struct kclient_conn *c, struct kclient_limits limits, int api_key, int version,
+                        const void *request, void *response, struct arena *arena, struct errmsg *err);
+int kclient_timeout_ms(const struct kclient_options *opts, struct kclient_limits limits); // the shorter one
+
 // The two halves of kclient_node, without a refresh. Threads may reach different brokers at once.
 struct kclient_broker *kclient_find_broker(struct kclient *c, node_id id);
-int kclient_reach(const struct kclient *c, struct kclient_broker *b, struct errmsg *err);
+int kclient_reach(const struct kclient *c, struct kclient_limits limits, struct kclient_broker *b,
+                  struct errmsg *err);
 // A refresh after which the silent brokers stay so.
-int kclient_refresh_addresses(struct kclient *c, struct errmsg *err);
+int kclient_refresh_addresses(struct kclient *c, struct kclient_limits limits, struct errmsg *err);
 
 // Takes "host:port", "[v6]:port"; false: not an address.
 bool kclient_parse_address(const char *text, size_t len, char host[KCLIENT_HOST_BYTES], uint16_t *port);

@@ -106,7 +106,7 @@ static size_t keep_refused(struct kclient_item *items, size_t count)
 int kclient_list_offsets(struct kclient *c, struct kclient_offset_query query, struct kclient_offset *rows,
                          size_t count, struct kclient_retries retries, struct errmsg *err)
 {
-    const struct listing listing = {query, c->opts.timeout_ms};
+    const struct listing listing = {query, kclient_timeout_ms(&c->opts, retries.limits)};
     const struct kclient_question question = {.route = KCLIENT_TO_LEADER,
                                               .api_key = KP_API_LIST_OFFSETS,
                                               .version = -1,

@@ -71,8 +71,7 @@ struct listing {
 static int run_listing(struct admin *a)
 {
     const struct source *source = ((const struct listing *)a->args.command)->source;
-    a->muted = true;
-    if (!source->connects || admin_connect(a) == ADMIN_OK)
+    if (!source->connects || !admin_connect(a, ADMIN_OPTIONAL).failed)
         offer_all(source->list(a));
     return ADMIN_OK;
 }

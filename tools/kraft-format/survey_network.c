@@ -95,7 +95,7 @@ static int fetch(const struct survey *s, const struct surveyed *node, struct kp_
         (void)err_set(msg, err, "%s", err_text(err));
     if (err == 0) {
         conn->opts.timeout_ms = s->timeout_ms;
-        err = copy_fetch(conn, &request, copy, msg);
+        err = copy_fetch(conn, &request, copy, NULL, msg);
     }
     kclient_hangup(conn);
     if (err)

@@ -170,7 +170,7 @@ static void read_rule(struct apply *p, const struct node *map, void *entry)
 
 // ---- comparing
 
-static int fetch_all(struct admin *a, struct acl_list *out)
+static struct admin_result fetch_all(struct admin *a, struct acl_list *out)
 {
     struct image_acl any = {.resource_type = ACL_RESOURCE_ANY,
                             .pattern_type = ACL_PATTERN_ANY,
@@ -179,19 +179,12 @@ static int fetch_all(struct admin *a, struct acl_list *out)
     return acls_fetch(a, &(struct acl_list){&any, 1}, out);
 }
 
-// ADMIN_OK with *enabled false if the cluster has no authorizer.
-static int fetch_if_enabled(struct admin *a, struct acl_list *out, bool *enabled)
+// Succeeds with *enabled false if the cluster has no authorizer.
+static struct admin_result fetch_if_enabled(struct admin *a, struct acl_list *out, bool *enabled)
 {
-    bool muted = a->muted;
-    a->muted = true;
-    int status = fetch_all(a, out);
-    a->muted = muted;
-    *enabled = status == ADMIN_OK || !strstr(a->said.text, kafka_error_name(KE_SECURITY_DISABLED));
-    if (status != ADMIN_OK && *enabled) {
-        const struct errmsg said = a->said;
-        (void)admin_refused(a, "%s", said.text);
-    }
-    return *enabled ? status : ADMIN_OK;
+    struct admin_result result = fetch_all(a, out);
+    *enabled = result.error != KE_SECURITY_DISABLED;
+    return *enabled ? result : ADMIN_SUCCESS;
 }
 
 static int send_create(struct admin *a, const void *request, bool validate_only)
@@ -238,11 +231,11 @@ static void check_host(struct apply *p, struct place place, struct slice host)
     } else if (memchr(host.data, '/', host.len)) {
         int level;
         apply_locate(p, place);
-        int status = features_level(p->a, "metadata.version", &level);
-        if (status == ADMIN_OK && level < ACL_CIDR_METADATA_VERSION)
-            status = admin_refused(
+        struct admin_result result = features_level(p->a, "metadata.version", &level);
+        if (!result.failed && level < ACL_CIDR_METADATA_VERSION)
+            result = admin_failure(
                 p->a, "a CIDR block needs metadata.version 4.4-IV1; see 'kraft-admin features set'");
-        (void)apply_check(p, status);
+        (void)apply_check_result(p, result);
     }
 }
 
@@ -259,8 +252,8 @@ static void plan_acls(struct apply *p, void *entries, size_t count)
     const struct rule *rules = entries;
     bool enabled = true;
     apply_locate(p, count > 0 ? rules->place : NOWHERE);
-    if (!apply_check(p, p->fit == APPLY_FIT_DEV ? fetch_if_enabled(p->a, &now, &enabled)
-                                                : fetch_all(p->a, &now)))
+    if (!apply_check_result(p, p->fit == APPLY_FIT_DEV ? fetch_if_enabled(p->a, &now, &enabled)
+                                                       : fetch_all(p->a, &now)))
         return;
     if (!enabled) {
         apply_warn(p, NOWHERE, "the ACLs are skipped, because there is no authorizer");
@@ -310,7 +303,7 @@ static int export_acls(struct admin *a, json_t *entries)
 {
     struct acl_list now;
     bool enabled;
-    int status = fetch_if_enabled(a, &now, &enabled);
+    int status = admin_report(a, fetch_if_enabled(a, &now, &enabled));
     if (!enabled)
         return ADMIN_OK;
     json_t *groups = json_object(); // an ACL without its operation -> the operations of its entry

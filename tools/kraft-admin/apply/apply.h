@@ -51,7 +51,7 @@ struct apply {
     bool puts_off;           // --fit has left something for a later run
     int status;              // of the last failure; the work goes on to find further ones
     int failures;
-    bool assesses;          // the comparison also reports what its changes destroy
+    bool assesses;          // the user sees this comparison: its failures, warnings and what it destroys
     bool pauses_writes;     // it has warned that partitions will reject acks=all
     json_t *seen;           // "KIND NAME" -> position in `places`, of each thing that the files declare
     struct strbuf places;   // an array of struct place
@@ -92,6 +92,9 @@ bool apply_reads_on(const struct apply *p);
 void apply_locate(struct apply *p, struct place place);
 // Records a failure, which was printed. True for ADMIN_OK.
 bool apply_check(struct apply *p, int status);
+// The same for a result, which it reports if the comparison `assesses`.
+bool apply_check_result(struct apply *p, struct admin_result result);
+struct admin_patience apply_patience(const struct apply *p); // optional unless it `assesses`
 
 // Reports a node that is no map, and each key that is neither in `keys`, which end with NULL, nor starts with
 // x-. Also each blank, so that what a template has left out does not turn into a default such as every host.

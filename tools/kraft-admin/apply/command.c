@@ -137,8 +137,6 @@ static size_t execute(struct apply *p)
 // A broker learns of a change a moment after the controller has confirmed it. The next command must see it.
 static void settle(const struct apply *applied, const struct apply_entries *entries)
 {
-    struct admin *a = applied->a;
-    a->muted = true;
     bool settled = false;
     int64_t end = kclient_now_ms() + SETTLE_MS;
     for (uint32_t tries = 1; !settled; tries++) {
@@ -156,7 +154,6 @@ static void settle(const struct apply *applied, const struct apply_entries *entr
         if (!settled)
             sleep_ms((int)pause);
     }
-    a->muted = false;
 }
 
 static int carry_out(struct apply *p, const struct apply_entries *entries)
@@ -211,7 +208,7 @@ static int run_apply(struct admin *a)
     sources_read(&p, &read);
     if (p.status == ADMIN_OK)
         choose_pruning(&p, prune, &read);
-    if (p.status == ADMIN_OK && apply_check(&p, admin_connect(a))) {
+    if (p.status == ADMIN_OK && apply_check(&p, admin_report(a, admin_connect(a, ADMIN_NEEDED)))) {
         (void)compare(&p, read.entries);
         apply_order_steps(&p);
         validate(&p);

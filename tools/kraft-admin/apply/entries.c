@@ -45,6 +45,16 @@ void apply_locate(struct apply *p, struct place place)
     p->a->verb = place.file ? p->verb.data : "apply";
 }
 
+struct admin_patience apply_patience(const struct apply *p)
+{
+    return p->assesses ? ADMIN_NEEDED : ADMIN_OPTIONAL;
+}
+
+bool apply_check_result(struct apply *p, struct admin_result result)
+{
+    return apply_check(p, p->assesses ? admin_report(p->a, result) : admin_status_unreported(result));
+}
+
 bool apply_check(struct apply *p, int status)
 {
     apply_locate(p, NOWHERE);
@@ -65,7 +75,7 @@ void apply_error(struct apply *p, struct place place, const char *fmt, ...)
     va_start(args, fmt);
     (void)vsnprintf(error.text, sizeof error.text, fmt, args);
     va_end(args);
-    if (apply_reads_on(p)) {
+    if (p->assesses && apply_reads_on(p)) {
         apply_locate(p, place);
         (void)admin_refused(p->a, "%s", error.text);
     }
@@ -80,7 +90,8 @@ void apply_warn(struct apply *p, struct place place, const char *fmt, ...)
     (void)vsnprintf(warning.text, sizeof warning.text, fmt, args);
     va_end(args);
     apply_locate(p, place);
-    (void)admin_refused(p->a, "warning: %s", warning.text);
+    if (p->assesses)
+        (void)admin_refused(p->a, "warning: %s", warning.text);
     apply_locate(p, NOWHERE);
 }
 

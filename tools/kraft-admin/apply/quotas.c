@@ -75,11 +75,11 @@ static void read_entity(struct apply *p, const struct node *map, void *entry)
     }
 }
 
-static int list_entities(struct admin *a, struct entity **out, int32_t *count)
+static struct admin_result list_entities(struct admin *a, struct entity **out, int32_t *count)
 {
     struct kp_describe_client_quotas_response r;
-    int status = quotas_describe_all(a, &r);
-    *count = status == ADMIN_OK && r.entries_count > 0 ? r.entries_count : 0;
+    struct admin_result result = quotas_describe_all(a, &r);
+    *count = !result.failed && r.entries_count > 0 ? r.entries_count : 0;
     *out = arena_zalloc(&a->arena, (size_t)*count * sizeof **out + 1);
     for (int32_t i = 0; i < *count; i++) {
         struct entity *e = &(*out)[i];
@@ -93,7 +93,7 @@ static int list_entities(struct admin *a, struct entity **out, int32_t *count)
             e->limits[kind] = r.entries[i].values[k].value;
         }
     }
-    return status;
+    return result;
 }
 
 static int send_limits(struct admin *a, const void *request, bool validate_only)
@@ -142,7 +142,7 @@ static void plan_quotas(struct apply *p, void *entries, size_t count)
     static const struct entity none;
     struct entity *now;
     int32_t now_count;
-    if (!apply_check(p, list_entities(p->a, &now, &now_count)))
+    if (!apply_check_result(p, list_entities(p->a, &now, &now_count)))
         return;
     json_t *indexes = json_object();
     for (int32_t i = 0; i < now_count; i++)
@@ -164,7 +164,7 @@ static int export_quotas(struct admin *a, json_t *entries)
 {
     struct entity *now;
     int32_t count;
-    int status = list_entities(a, &now, &count);
+    int status = admin_report(a, list_entities(a, &now, &count));
     for (const struct entity *e = now; e < now + count; e++) {
         json_t *entry = json_object(), *limits = json_object();
         for (int i = 0; i < PARTS; i++)

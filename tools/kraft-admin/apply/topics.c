@@ -92,9 +92,9 @@ static void read_topic(struct apply *p, const struct node *map, void *entry)
 
 // ---- requests
 
-int apply_create_topic(struct admin *a, const void *request, bool validate_only)
+struct admin_result apply_create_topic(struct admin *a, struct admin_patience patience, const struct topic *t,
+                                       bool validate_only)
 {
-    const struct topic *t = request;
     struct kp_create_topics_request_creatable_topic created = {
         .name = slice_str(t->name),
         .num_partitions = t->partitions ? t->partitions : -1,
@@ -104,9 +104,14 @@ int apply_create_topic(struct admin *a, const void *request, bool validate_only)
     struct kp_create_topics_request q = {
         .topics = &created, .topics_count = 1, .timeout_ms = a->timeout_ms, .validate_only = validate_only};
     json_t *rows = json_array();
-    int status = topics_create_one(a, &q, rows);
+    struct admin_result result = topics_create_one(a, patience, &q, rows);
     json_decref(rows);
-    return status;
+    return result;
+}
+
+static int send_creation(struct admin *a, const void *request, bool validate_only)
+{
+    return admin_report(a, apply_create_topic(a, ADMIN_NEEDED, request, validate_only));
 }
 
 static int send_partitions(struct admin *a, const void *request, bool validate_only)
@@ -147,12 +152,12 @@ static int by_name(const void *a, const void *b)
     return slice_compare(((const listed_topic *)a)->name, ((const listed_topic *)b)->name);
 }
 
-static int list_topics(struct admin *a, struct kp_metadata_response *out)
+static struct admin_result list_topics(struct admin *a, struct kp_metadata_response *out)
 {
-    int status = admin_metadata(a, NULL, out);
-    if (status == ADMIN_OK && out->topics_count > 0)
+    struct admin_result result = admin_metadata(a, ADMIN_NEEDED, NULL, out);
+    if (!result.failed && out->topics_count > 0)
         qsort(out->topics, (size_t)out->topics_count, sizeof *out->topics, by_name);
-    return status;
+    return result;
 }
 
 // 0 if the partitions differ, as they do while replicas move.
@@ -302,12 +307,14 @@ static void compare_configs_and_order(struct apply *p, const struct topic *t, co
 {
     json_t *own = json_object();
     apply_locate(p, t->map->place);
-    int status = compares_configs(p, t) ? configs_of_topic(p->a, configs, slice_str(t->name), own) : ADMIN_OK;
+    struct admin_result result =
+        compares_configs(p, t) ? configs_of_topic(p->a, configs, slice_str(t->name), own) : ADMIN_SUCCESS;
     config_changes changes = compare_configs(p, t, own);
     struct min_isr_order order = {0};
-    if (status == ADMIN_OK)
-        status = min_isr_plan(p->a, t->name, t->factor == factor_of(now) ? 0 : t->factor, &changes, &order);
-    if (apply_check(p, status)) {
+    if (!result.failed)
+        result = min_isr_plan(p->a, apply_patience(p), t->name, t->factor == factor_of(now) ? 0 : t->factor,
+                              &changes, &order);
+    if (apply_check_result(p, result)) {
         plan_configs(p, t, &changes, own);
         plan_min_isr(p, t, &order, own);
     }
@@ -324,10 +331,11 @@ static void compare_topic(struct apply *p, const struct topic *t, const listed_t
         step.send = send_partitions;
         step.place = document_get(t->map, "partitions")->place;
         apply_locate(p, step.place);
-        if (apply_check(p, t->partitions > now->partitions_count
-                               ? ADMIN_OK
-                               : admin_refused(a, "%s has %d partitions, and partitions cannot be removed",
-                                               t->name, now->partitions_count))) {
+        if (apply_check_result(
+                p, t->partitions > now->partitions_count
+                       ? ADMIN_SUCCESS
+                       : admin_failure(a, "%s has %d partitions, and partitions cannot be removed", t->name,
+                                       now->partitions_count))) {
             apply_add_change(
                 p, "change", "topic", t->name,
                 arena_printf(&a->arena, "partitions: %d -> %d", now->partitions_count, t->partitions));
@@ -339,7 +347,7 @@ static void compare_topic(struct apply *p, const struct topic *t, const listed_t
             apply_add_step(p, step);
         }
     }
-    if (!t->factor || t->factor == factor_of(now))
+    if (!t->factor || t->factor == factor_of(now) || !p->assesses) // no comparison can verify the step below
         return;
     bool needed; // false while earlier moves are on their way to this factor
     step.send = send_factor;
@@ -353,8 +361,7 @@ static void compare_topic(struct apply *p, const struct topic *t, const listed_t
                          factor_of(now) ? arena_printf(&a->arena, "%d", factor_of(now)) : "mixed",
                          t->factor));
         apply_add_step(p, step);
-        if (p->assesses)
-            impact_of_replicas(a, t->name, IMPACT_ALL_PARTITIONS, t->factor);
+        impact_of_replicas(a, t->name, IMPACT_ALL_PARTITIONS, t->factor);
     }
 }
 
@@ -377,9 +384,8 @@ static void plan_creation(struct apply *p, const struct topic *t, json_t *shapes
                       SLICE_ARG(t->configs[i].value));
     apply_add_change(p, "create", "topic", t->name, detail.len ? detail.data + 2 : NULL);
     strbuf_fini(&detail);
-    apply_add_step(p,
-                   (struct apply_step){
-                       .send = apply_create_topic, .request = t, .validates = true, .place = t->map->place});
+    apply_add_step(p, (struct apply_step){
+                          .send = send_creation, .request = t, .validates = true, .place = t->map->place});
 }
 
 static const listed_topic *find_listed(const struct kp_metadata_response *r, const char *name)
@@ -392,7 +398,7 @@ static const listed_topic *find_listed(const struct kp_metadata_response *r, con
 static void plan_topics(struct apply *p, void *entries, size_t count)
 {
     struct kp_metadata_response r;
-    if (!apply_check(p, list_topics(p->a, &r)))
+    if (!apply_check_result(p, list_topics(p->a, &r)))
         return;
     json_t *shapes = json_object(), *configs = json_object();
     const struct topic *all = entries;
@@ -439,7 +445,7 @@ static json_t *typed_value(const char *text)
 static int export_topics(struct admin *a, json_t *entries)
 {
     struct kp_metadata_response r;
-    int status = list_topics(a, &r);
+    int status = admin_report(a, list_topics(a, &r));
     json_t *all = json_object();
     for (int32_t i = 0; status == ADMIN_OK && i < r.topics_count; i++)
         if (!r.topics[i].is_internal)
@@ -451,7 +457,7 @@ static int export_topics(struct admin *a, json_t *entries)
             continue;
         json_t *own = json_object(), *configs = NULL, *value;
         const char *key;
-        status = configs_of_topic(a, all, t->name, own);
+        status = admin_report(a, configs_of_topic(a, all, t->name, own));
         json_object_foreach(own, key, value)
         {
             if (!json_is_string(value) || belongs_to_moves(key))

@@ -15,8 +15,8 @@ struct topic {
     bool put_off; // it is not created in this run
 };
 
-// The `send` of a step whose request is a struct topic.
-int apply_create_topic(struct admin *a, const void *request, bool validate_only);
+struct admin_result apply_create_topic(struct admin *a, struct admin_patience patience, const struct topic *t,
+                                       bool validate_only);
 
 // Changes the entry as --fit asks, with a warning. A second call changes nothing more. `replicas` is the most
 // that a partition of the topic has now, or 0 if it does not exist.

@@ -26,9 +26,10 @@ static int32_t registered_brokers(struct apply *p)
         return p->brokers;
     int rc = admin_call(p->a, KP_API_DESCRIBE_CLUSTER, &q, &r);
     if (rc)
-        (void)apply_check(p, admin_failed(p->a, rc));
+        (void)apply_check_result(p, admin_failure_of_call(p->a, rc));
     else if (r.error_code)
-        (void)apply_check(p, admin_refusal(p->a, SLICE_LIT("brokers"), r.error_code, r.error_message));
+        (void)apply_check_result(
+            p, admin_failure_of_refusal(p->a, SLICE_LIT("brokers"), r.error_code, r.error_message));
     else
         p->brokers = r.brokers_count;
     return p->brokers;
@@ -62,9 +63,10 @@ static void turn_tiering_off(struct apply *p, struct topic *t, node_id broker)
     struct slice has_store;
     if (!tiered || !is_true(*tiered))
         return;
-    int status = configs_value(p->a, CONFIG_RESOURCE_BROKER, arena_printf(&p->a->arena, "%d", broker),
-                               "remote.log.storage.system.enable", &has_store);
-    if (!apply_check(p, status) || is_true(has_store))
+    struct admin_result result = configs_value(p->a, apply_patience(p), CONFIG_RESOURCE_BROKER,
+                                               arena_printf(&p->a->arena, "%d", broker),
+                                               "remote.log.storage.system.enable", &has_store);
+    if (!apply_check_result(p, result) || is_true(has_store))
         return;
     apply_warn(p, t->map->place, "%s: " TIER_ENABLE_KEY " is turned off, because there is no object store",
                t->name);
@@ -74,11 +76,7 @@ static void turn_tiering_off(struct apply *p, struct topic *t, node_id broker)
 // The controller decides, since it knows the default factor and the brokers that are down.
 static bool creation_lacks_brokers(struct admin *a, const struct topic *t)
 {
-    bool muted = a->muted;
-    a->muted = true;
-    int status = apply_create_topic(a, t, true);
-    a->muted = muted;
-    return status == ADMIN_REFUSED && strstr(a->said.text, kafka_error_name(KE_INVALID_REPLICATION_FACTOR));
+    return apply_create_topic(a, ADMIN_OPTIONAL, t, true).error == KE_INVALID_REPLICATION_FACTOR;
 }
 
 static void put_off(struct apply *p, struct topic *t, int32_t brokers, int32_t replicas)

@@ -88,8 +88,8 @@ static void read_user(struct apply *p, const struct node *map, void *entry)
 }
 
 // `user` NULL: all. A `key` that is not null asks for the salts, and whether it is the stored key.
-static int describe(struct admin *a, const char *user, struct slice key,
-                    struct kp_describe_user_scram_credentials_response *r)
+static struct admin_result describe(struct admin *a, const char *user, struct slice key,
+                                    struct kp_describe_user_scram_credentials_response *r)
 {
     struct kp_describe_user_scram_credentials_request_user_name only = {.name = slice_str(user)};
     struct kp_describe_user_scram_credentials_request q = {.users = &only, .users_count = user != NULL};
@@ -97,8 +97,9 @@ static int describe(struct admin *a, const char *user, struct slice key,
         kp_tag_add(&q.unknown_tags, KP_TAG_SCRAM_KEY, key, &a->arena);
     int rc = admin_call(a, KP_API_DESCRIBE_USER_SCRAM_CREDENTIALS, &q, r);
     if (rc)
-        return admin_failed(a, rc);
-    return r->error_code ? admin_refusal(a, SLICE_LIT("users"), r->error_code, r->error_message) : ADMIN_OK;
+        return admin_failure_of_call(a, rc);
+    return r->error_code ? admin_failure_of_refusal(a, SLICE_LIT("users"), r->error_code, r->error_message)
+                         : ADMIN_SUCCESS;
 }
 
 static const listed_credential *find_credential(const struct kp_describe_user_scram_credentials_response *r,
@@ -118,7 +119,7 @@ static bool has_password(struct apply *p, const struct credential *c, struct sli
     struct kp_describe_user_scram_credentials_response r;
     if (!scram_salt_password(c->mechanism, slice_str(c->password), salt, c->iterations, salted) ||
         !scram_derive_keys(c->mechanism, salted, &keys) ||
-        !apply_check(p, describe(p->a, c->user, slice_of(keys.stored_key, keys.len), &r)))
+        !apply_check_result(p, describe(p->a, c->user, slice_of(keys.stored_key, keys.len), &r)))
         return false;
     const listed_credential *now = find_credential(&r, c->user, c->mechanism);
     return now && kp_tag_get_scram_check(&now->unknown_tags).matches;
@@ -163,10 +164,10 @@ static void compare_credential(struct apply *p, const struct user *u, enum scram
     struct slice salt = now ? kp_tag_get_scram_check(&now->unknown_tags).salt : SLICE_NULL;
     if (!u->password) {
         apply_locate(p, u->place);
-        (void)apply_check(
+        (void)apply_check_result(
             p, now && now->iterations == iterations
-                   ? ADMIN_OK
-                   : admin_refused(p->a, "to %s the %s credential of %s, add passwordFile or passwordEnv",
+                   ? ADMIN_SUCCESS
+                   : admin_failure(p->a, "to %s the %s credential of %s, add passwordFile or passwordEnv",
                                    now ? "change" : "create", scram_mechanism_name(m), u->name));
     } else if (!now) {
         add(p, u->place, "create", &c, "", false);
@@ -195,7 +196,7 @@ static unsigned mechanisms_of(const struct user *u,
 static void plan_users(struct apply *p, void *entries, size_t count)
 {
     struct kp_describe_user_scram_credentials_response r;
-    if (!apply_check(p, describe(p->a, NULL, SLICE_LIT(""), &r)))
+    if (!apply_check_result(p, describe(p->a, NULL, SLICE_LIT(""), &r)))
         return;
     json_t *wanted = json_object(); // name -> mechanisms
     for (const struct user *u = entries; count-- > 0 && p->status != ADMIN_UNREACHABLE; u++) {
@@ -216,8 +217,8 @@ static void plan_users(struct apply *p, void *entries, size_t count)
         const char *name = apply_string(p->a, r.results[i].user);
         json_int_t kept = json_integer_value(json_object_get(wanted, name));
         if (!kept && own && strcmp(own, name) == 0)
-            (void)apply_check(
-                p, admin_refused(p->a, "--prune would delete your own user; add %s to the file", name));
+            (void)apply_check_result(
+                p, admin_failure(p->a, "--prune would delete your own user; add %s to the file", name));
         enum scram_mechanism last = find_credential(&r, name, SCRAM_SHA_512) ? SCRAM_SHA_512 : SCRAM_SHA_256;
         for (enum scram_mechanism m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++)
             if (!(kept & 1 << m) && find_credential(&r, name, m))
@@ -231,7 +232,7 @@ static void plan_users(struct apply *p, void *entries, size_t count)
 static int export_users(struct admin *a, json_t *entries)
 {
     struct kp_describe_user_scram_credentials_response r;
-    int status = describe(a, NULL, SLICE_NULL, &r);
+    int status = admin_report(a, describe(a, NULL, SLICE_NULL, &r));
     for (int32_t i = 0; status == ADMIN_OK && i < r.results_count; i++) {
         const listed_user *u = &r.results[i];
         json_t *mechanisms = json_array();

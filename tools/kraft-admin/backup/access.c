@@ -174,9 +174,9 @@ static void survey_mirrors(struct admin *a, const struct topic_survey *survey)
     }
 }
 
-static bool is_denial(const struct admin *a, int err)
+static bool is_denial(int err, int16_t refusal)
 {
-    return err == ERR_STATE && strstr(a->err.text, kafka_error_name(KE_CLUSTER_AUTHORIZATION_FAILED));
+    return err == ERR_STATE && refusal == KE_CLUSTER_AUTHORIZATION_FAILED;
 }
 
 static void read_copy(struct admin *a, json_t *access, json_t *left_out, json_t *failed,
@@ -185,11 +185,12 @@ static void read_copy(struct admin *a, json_t *access, json_t *left_out, json_t 
     struct reader r = {&a->arena, access, failed};
     struct metadata_copy copy;
     int64_t since_ms = 0;
+    int16_t refusal = KE_NONE;
     int err;
     metadata_copy_init(&copy);
     do
-        err = quorum_fetch_copy(a, &copy);
-    while (backup_may_pass(err) && !is_denial(a, err) && admin_retry(a, &since_ms));
+        err = quorum_fetch_copy(a, &copy, &refusal);
+    while (backup_may_pass(err) && !is_denial(err, refusal) && admin_retry(a, &since_ms));
     if (err == 0) {
         (void)image_scram_each(copy.image, add_user_cb, &r);
         (void)image_acl_each(copy.image, add_acl_cb, &r);
@@ -197,7 +198,7 @@ static void read_copy(struct admin *a, json_t *access, json_t *left_out, json_t 
         (void)image_config_each(copy.image, add_group_cb, &r);
         note_unfinished(copy.image, NULL, &a->arena, failed);
         survey_image(copy.image, survey);
-    } else if (is_denial(a, err)) {
+    } else if (is_denial(err, refusal)) {
         backup_note(left_out,
                     ACCESS_LEFT_OUT ", since they need cluster-action on the cluster or, without an "
                                     "authorizer, the brokers' own listener");
@@ -220,7 +221,7 @@ void access_read(struct admin *a, const json_t *topics, json_t *access, json_t *
     if (topics) {
         struct metadata_copy copy;
         metadata_copy_init(&copy);
-        if (quorum_fetch_copy(a, &copy) == 0) {
+        if (quorum_fetch_copy(a, &copy, NULL) == 0) {
             note_unfinished(copy.image, topics, &a->arena, failed);
             survey_image(copy.image, survey);
         }

@@ -32,7 +32,7 @@ static int send_items(struct group_client *g, const struct kind *kind, json_t *i
     while ((err != 0 ? backup_may_pass(err) : kafka_error_is_retriable(group_error(r))) &&
            admin_retry(g->a, &since_ms));
     g->id = kind->noun;
-    return err != 0 ? admin_failed(g->a, err) : group_check(g, r);
+    return err != 0 ? admin_failed(g->a, err) : admin_report(g->a, group_check(g, r));
 }
 
 static int restore_kind(struct group_client *g, const struct kind *kind, const json_t *all)
@@ -94,7 +94,7 @@ int access_restore(struct admin *a, const json_t *access)
 {
     struct group_client g;
     json_t *user;
-    int status = group_open(&g, a);
+    int status = admin_report(a, group_open(&g, a));
     for (size_t i = 0; status == ADMIN_OK && i < sizeof kinds / sizeof *kinds; i++)
         status = restore_kind(&g, &kinds[i], json_object_get(access, kinds[i].key));
     group_close(&g);

@@ -378,7 +378,8 @@ static int preview(struct backup *b, const json_t *names)
 {
     struct kp_metadata_response m = {0};
     int status = archive_open(&b->archive, b->a, b->store);
-    if (status != ADMIN_OK || (!names && (status = admin_metadata(b->a, NULL, &m)) != ADMIN_OK))
+    if (status != ADMIN_OK ||
+        (!names && (status = admin_report(b->a, admin_metadata(b->a, ADMIN_NEEDED, NULL, &m))) != ADMIN_OK))
         return status;
     int64_t topics = (int64_t)json_array_size(names);
     for (int32_t i = 0; i < m.topics_count; i++)
@@ -425,7 +426,7 @@ int backup_create(struct admin *a)
                        .unsaved = json_array()};
     json_t *names = args_flag(&a->args, "topic") ? json_array() : NULL;
     int status = backup_open_location(a, &b.store);
-    status = status != ADMIN_OK ? status : admin_connect(a);
+    status = status != ADMIN_OK ? status : admin_report(a, admin_connect(a, ADMIN_NEEDED));
     status = status != ADMIN_OK || !names ? status : select_topics(&b, names);
     if (status == ADMIN_OK)
         status = admin_is_dry(a) ? preview(&b, names) : run(&b, names);

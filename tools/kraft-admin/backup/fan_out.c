@@ -10,12 +10,12 @@ int fan_out_open(struct fan_out *f, struct admin *a)
 {
     int err = kclient_refresh(a->client, &a->err);
     *f = (struct fan_out){.a = a, .count = a->client->brokers_count};
-    a->client->dial_ms = DIAL_MS;
-    for (const struct kclient_node_call *call = err == 0 ? admin_ask_all(a, KP_API_METADATA, NULL) : NULL;
+    const struct admin_patience patience = {.limits.dial_ms = DIAL_MS};
+    for (const struct kclient_node_call *call = err == 0 ? admin_ask_all(a, patience, KP_API_METADATA, NULL)
+                                                         : NULL;
          call; call = call->next)
         if (call->err != 0)
             err = err_set(&a->err, call->err, "%s", call->failure);
-    a->client->dial_ms = 0;
     return err == 0 && f->count == 0 ? err_set(&a->err, ERR_AGAIN, "the cluster has no live broker") : err;
 }
 
@@ -31,7 +31,7 @@ int fan_out_call(const struct fan_out *f, int api_key, int version, void **reque
 {
     struct admin *a = f->a;
     void **out = *responses = fan_out_repeat(f, NULL);
-    struct kclient_calls calls = {.arena = &a->arena};
+    struct kclient_calls calls = {.arena = &a->arena, .limits.dial_ms = DIAL_MS};
     for (size_t i = 0; i < f->count; i++) {
         if (!requests[i])
             continue;
@@ -41,13 +41,11 @@ int fan_out_call(const struct fan_out *f, int api_key, int version, void **reque
         call->data = (void *)&out[i];
     }
     int err = 0;
-    a->client->dial_ms = DIAL_MS;
     for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call;
          call = call->next) {
         *(void **)call->data = call->response;
         if (call->err != 0)
             err = err_set(&a->err, call->err, "%s", call->failure);
     }
-    a->client->dial_ms = 0;
     return err;
 }

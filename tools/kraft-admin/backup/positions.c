@@ -25,7 +25,7 @@ static int list_groups(struct group_client *g, json_t **out)
 {
     json_t *found = NULL;
     int err = kclient_refresh(g->a->client, &g->a->err);
-    int status = err != 0 ? admin_failed(g->a, err) : group_list_all(g, &found);
+    int status = err != 0 ? admin_failed(g->a, err) : admin_report(g->a, group_list_all(g, &found));
     *out = json_incref(found);
     return status;
 }
@@ -250,7 +250,7 @@ int positions_check(struct admin *a, const struct series *s)
 {
     struct group_client g;
     json_t *groups = NULL;
-    int status = group_open(&g, a);
+    int status = admin_report(a, group_open(&g, a));
     if (status == ADMIN_OK && json_object_size(s->groups) > 0)
         status = list_groups(&g, &groups);
     for (void *it = json_object_iter(s->groups); it; it = json_object_iter_next(s->groups, it)) {
@@ -287,13 +287,14 @@ static json_t *start_request(const char *group, const char *topic, const json_t 
                      partitions);
 }
 
-static void read_commits(struct group_client *g, struct group_batch batch)
+static struct admin_result read_commits(struct group_client *g, struct group_batch batch)
 {
-    (void)group_batch_try_commits(g, batch, COMMITS_PLAIN);
+    struct admin_result all = group_batch_try_commits(g, batch, COMMITS_PLAIN);
     for (size_t i = 0; i < batch.count; i++)
         if (batch.at[i]->error == KE_GROUP_ID_NOT_FOUND)
             batch.at[i]->error = KE_NONE;
-    group_batch_check(g, batch);
+    (void)admin_result_add(&all, group_batch_check(g, batch));
+    return all;
 }
 
 // How the positions of a kind of group are set and read.
@@ -301,7 +302,7 @@ struct position_api {
     bool is_for_share_groups;
     int key, version;
     json_t *(*request)(const char *group, const char *topic, const json_t *rows);
-    void (*read_offsets)(struct group_client *g, struct group_batch batch);
+    struct admin_result (*read_offsets)(struct group_client *g, struct group_batch batch);
 };
 
 static const struct position_api apis[] = {
@@ -329,7 +330,7 @@ static int commit_groups(struct group_client *g, const struct position_api *api,
             each[i] = (struct group_exchange){id, left.at[i]->coordinator,
                                               api->request(id, topic, json_object_get(s->groups, id)), NULL};
         }
-        int status = group_call_each(g, api->key, api->version, each, left.count);
+        int status = admin_report(g->a, group_call_each(g, api->key, api->version, each, left.count));
         if (status != ADMIN_OK)
             return status;
         for (size_t i = 0; i < left.count; i++) {
@@ -361,7 +362,7 @@ static json_t *chosen_groups(const struct admin *a, const struct position_api *a
 int positions_commit(struct admin *a, const struct series *s, const char *topic)
 {
     struct group_client g;
-    int status = group_open(&g, a);
+    int status = admin_report(a, group_open(&g, a));
     for (const struct position_api *api = apis; api < APIS_END; api++) {
         json_t *names = chosen_groups(a, api, s);
         for (size_t next = 0; status == ADMIN_OK && next < json_array_size(names); group_release(&g))
@@ -376,7 +377,7 @@ int positions_commit(struct admin *a, const struct series *s, const char *topic)
 static int keep_unrestored(struct group_client *g, const struct position_api *api, const char *topic,
                            struct group_batch *batch)
 {
-    api->read_offsets(g, *batch);
+    (void)admin_report(g->a, api->read_offsets(g, *batch));
     int status = group_batch_status(*batch, ADMIN_OK);
     size_t kept = 0;
     for (size_t i = 0; i < batch->count; i++) {
@@ -406,7 +407,7 @@ static void name_unrestored(struct admin *a, const char *topic, struct group_bat
 int positions_catch_up(struct admin *a, const struct series *s, const char *topic, bool commits)
 {
     struct group_client g;
-    int status = group_open(&g, a);
+    int status = admin_report(a, group_open(&g, a));
     for (const struct position_api *api = apis; api < APIS_END; api++) {
         json_t *names = chosen_groups(a, api, s);
         for (size_t next = 0; status == ADMIN_OK && next < json_array_size(names); group_release(&g)) {

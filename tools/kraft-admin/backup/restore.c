@@ -12,7 +12,7 @@
 
 int restore_begin(struct restore *r, struct series *const *order, size_t count)
 {
-    int status = admin_connect(r->a);
+    int status = admin_report(r->a, admin_connect(r->a, ADMIN_NEEDED));
     status = status != ADMIN_OK ? status : restore_tier_find(r->a, &r->has_tier);
     if (status != ADMIN_OK)
         return status;

@@ -100,11 +100,11 @@ struct restore_room *restore_room_measure(struct admin *a)
     struct inventory inventory;
     room->a = a;
     room->yielding = json_object();
-    if (inventory_read_overview(a, &inventory) != ADMIN_OK) {
+    if (admin_report(a, inventory_read_overview(a, ADMIN_NEEDED, &inventory)) != ADMIN_OK) {
         (void)admin_refused(a, "warning: whether the backup fits on the disks is not checked");
         return room;
     }
-    inventory_measure(a, &inventory);
+    inventory_measure(a, ADMIN_NEEDED, &inventory);
     for (int32_t i = 0; i < inventory.brokers_count; i++) {
         const struct inventory_broker *b = &inventory.brokers[i];
         if (b->info.fenced || add_broker(room, b))

@@ -213,7 +213,8 @@ static int check(struct plan *p)
 
 static int pause_cleanup(struct admin *a)
 {
-    int status = configs_set(a, CONFIG_RESOURCE_BROKER, "", CLEANUP_PAUSED_KEY, "true");
+    int status =
+        admin_report(a, configs_set(a, ADMIN_NEEDED, CONFIG_RESOURCE_BROKER, "", CLEANUP_PAUSED_KEY, "true"));
     (void)admin_refused(
         a, "%s",
         status == ADMIN_OK

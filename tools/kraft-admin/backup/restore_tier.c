@@ -13,8 +13,8 @@ static int ask_for_store(struct admin *a, bool *found)
     const struct kp_describe_tier_request no_topic = {.topic = SLICE_LIT("")};
     bool is_answered = false;
     int err = kclient_refresh(a->client, &a->err);
-    for (const struct kclient_node_call *call = err == 0 ? admin_ask_all(a, KP_API_DESCRIBE_TIER, &no_topic)
-                                                         : NULL;
+    for (const struct kclient_node_call *call =
+             err == 0 ? admin_ask_all(a, ADMIN_NEEDED, KP_API_DESCRIBE_TIER, &no_topic) : NULL;
          call; call = call->next) {
         struct kp_describe_tier_response r;
         err = admin_answer(a, call, &r);
@@ -48,8 +48,8 @@ static bool has_uploads(const struct kp_describe_tier_response *r)
 bool restore_tier_is_uploading(struct admin *a)
 {
     const struct kp_describe_tier_request all = {.topic = SLICE_NULL};
-    for (const struct kclient_node_call *call = admin_ask_all(a, KP_API_DESCRIBE_TIER, &all); call;
-         call = call->next)
+    for (const struct kclient_node_call *call = admin_ask_all(a, ADMIN_NEEDED, KP_API_DESCRIBE_TIER, &all);
+         call; call = call->next)
         if (call->err == 0 && has_uploads(call->response))
             return true;
     return false;

@@ -251,22 +251,23 @@ static int validate(struct job *j, json_t *effective)
 
 // ---- the brokers
 
-static enum waiting_outcome is_known(struct admin *a, void *data, int *status)
+static enum waiting_outcome is_known(struct admin *a, void *data, struct admin_result *result)
 {
     struct job *j = data;
     int err = live_topic_find(a, &j->run.topic);
-    *status = err == 0 ? ADMIN_OK : admin_failed(a, err);
+    *result = err == 0 ? ADMIN_SUCCESS : admin_failure_of_call(a, err);
     return err == 0 ? WAITING_DONE : WAITING_AGAIN;
 }
 
 // An offset that a leader does not tell is -1.
-static int read_offsets(const struct job *j, int64_t timestamp, struct partition_offset **out, int32_t *count)
+static struct admin_result read_offsets(const struct job *j, int64_t timestamp, struct partition_offset **out,
+                                        int32_t *count)
 {
     struct kp_metadata_response m;
     int err = admin_find_leaders(j->a, j->run.topic.name, &m);
     *count = err == 0 ? m.topics[0].partitions_count : 0;
     err = err != 0 ? err : offsets_try(j->a, &m.topics[0], timestamp, true, out);
-    return err == 0 ? ADMIN_OK : admin_failed(j->a, err);
+    return err == 0 ? ADMIN_SUCCESS : admin_failure_of_call(j->a, err);
 }
 
 static const struct series_partition *partition_of(const struct job *j, const struct partition_offset *row)
@@ -277,36 +278,36 @@ static const struct series_partition *partition_of(const struct job *j, const st
 }
 
 // A promotion ends the transactions and adds a marker of its own, unless the log has never had a record.
-static enum waiting_outcome is_writable(struct admin *a, void *data, int *status)
+static enum waiting_outcome is_writable(struct admin *a, void *data, struct admin_result *result)
 {
     const struct job *j = data;
     struct partition_offset *ends = NULL;
     int32_t count;
-    *status = read_offsets(j, OFFSET_LATEST, &ends, &count);
-    for (int32_t i = 0; *status == ADMIN_OK && i < count; i++) {
+    *result = read_offsets(j, OFFSET_LATEST, &ends, &count);
+    for (int32_t i = 0; !result->failed && i < count; i++) {
         const struct series_partition *p = partition_of(j, &ends[i]);
         if (p && (ends[i].error != KE_NONE || (p->end > 0 && ends[i].offset <= p->end)))
-            *status = admin_refused(a, "%s-%d does not serve the end of the backup yet", j->run.topic.name,
+            *result = admin_failure(a, "%s-%d does not serve the end of the backup yet", j->run.topic.name,
                                     ends[i].partition);
     }
-    return *status == ADMIN_OK ? WAITING_DONE : WAITING_AGAIN;
+    return !result->failed ? WAITING_DONE : WAITING_AGAIN;
 }
 
-static enum waiting_outcome has_ended(struct admin *a, void *data, int *status)
+static enum waiting_outcome has_ended(struct admin *a, void *data, struct admin_result *result)
 {
     struct job *j = data;
-    (void)is_known(a, j, status);
-    for (partition_id i = 0; *status == ADMIN_OK && i < j->run.topic.partitions_count; i++)
+    (void)is_known(a, j, result);
+    for (partition_id i = 0; !result->failed && i < j->run.topic.partitions_count; i++)
         if (!restore_has_ended_at(&j->run, i))
-            *status = admin_refused(a, "%s-%d takes no writes yet", j->run.topic.name, i);
-    return *status == ADMIN_OK ? WAITING_DONE : WAITING_AGAIN;
+            *result = admin_failure(a, "%s-%d takes no writes yet", j->run.topic.name, i);
+    return !result->failed ? WAITING_DONE : WAITING_AGAIN;
 }
 
 static int wait_until(struct job *j, waiting_check *check)
 {
     struct admin *a = j->a;
-    return waiting_poll(a, a->timeout_ms, check, j) == ADMIN_OK ? ADMIN_OK
-                                                                : admin_refused(a, "%s", a->said.text);
+    struct admin_result waited = waiting_poll(a, a->timeout_ms, check, j);
+    return waited.failed ? admin_refused(a, "%s", admin_reason(a, waited)) : ADMIN_OK;
 }
 
 // A topic that was restored from this series counts as done unless the series has grown since, or the topic
@@ -319,7 +320,7 @@ static int check_finished(const struct job *j)
     uint64_t ends_sum = 0;
     for (int32_t i = 0; i < s->partitions_count; i++)
         ends_sum += (uint64_t)s->partitions[i].end;
-    int status = read_offsets(j, OFFSET_EARLIEST, &starts, &count);
+    int status = admin_report(j->a, read_offsets(j, OFFSET_EARLIEST, &starts, &count));
     bool whole = count >= s->partitions_count && (j->run.is_snapshot || ends_sum == (uint64_t)j->forks_sum);
     for (int32_t i = 0; status == ADMIN_OK && whole && i < count; i++) {
         const struct series_partition *p = partition_of(j, &starts[i]);
@@ -341,8 +342,9 @@ static int prepare_topic(struct job *j, bool resumes)
     int status = wait_until(j, is_known);
     for (void *it = json_object_iter(given); it && resumes && status == ADMIN_OK;
          it = json_object_iter_next(given, it))
-        status = configs_set(j->a, CONFIG_RESOURCE_TOPIC, j->run.topic.name, json_object_iter_key(it),
-                             json_string_value(json_object_iter_value(it)));
+        status = admin_report(j->a, configs_set(j->a, ADMIN_NEEDED, CONFIG_RESOURCE_TOPIC, j->run.topic.name,
+                                                json_object_iter_key(it),
+                                                json_string_value(json_object_iter_value(it))));
     status = status != ADMIN_OK ? status : live_topic_configs(j->a, &j->run.topic, NULL, all);
     json_object_update(all, given);
     status = status != ADMIN_OK ? status : check_retention(j, all);

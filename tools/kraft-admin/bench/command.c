@@ -132,7 +132,8 @@ static int measure(struct bench *b)
 
 static int preview(struct bench *b)
 {
-    int status = b->o.existing ? admin_metadata(b->a, b->topic, &(struct kp_metadata_response){0})
+    int status = b->o.existing ? admin_report(b->a, admin_metadata(b->a, ADMIN_NEEDED, b->topic,
+                                                                   &(struct kp_metadata_response){0}))
                                : bench_topic_create(b);
     if (status != ADMIN_OK)
         return status;

@@ -51,7 +51,8 @@ int bench_topic_create(struct bench *b)
     do
         rc = admin_call(a, KP_API_CREATE_TOPICS, &q, &r);
     while (rc == 0 && r.topics_count == 1 && r.topics[0].error_code == KE_THROTTLING_QUOTA_EXCEEDED &&
-           !bench_signal && admin_wait_for_quota(a, r.throttle_time_ms, &since_ms));
+           !bench_signal &&
+           admin_report(a, admin_wait_for_quota(a, r.throttle_time_ms, &since_ms)) == ADMIN_OK);
     if (rc)
         return creation_unknown(b, rc);
     int error = r.topics_count == 1 ? r.topics[0].error_code : KE_UNKNOWN_SERVER_ERROR;

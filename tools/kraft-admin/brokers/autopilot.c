@@ -23,7 +23,8 @@ static int describe(struct admin *a, status_response *out)
     struct kp_describe_autopilot_request q = {.moves_limit =
                                                   a->json || args_flag(&a->args, "all") ? -1 : MOVES_SHOWN};
     for (int64_t until = kclient_now_ms() + DECISION_WAIT_MS;; sleep_ms(DECISION_POLL_MS)) {
-        int status = admin_call_controller(a, KP_API_DESCRIBE_AUTOPILOT, &q, out);
+        int status =
+            admin_report(a, admin_call_controller(a, ADMIN_NEEDED, KP_API_DESCRIBE_AUTOPILOT, &q, out));
         if (status != ADMIN_OK)
             return status;
         if (out->error_code)
@@ -166,7 +167,7 @@ static int preview(struct admin *a, const struct kp_alter_autopilot_request *q)
     for (int32_t i = 0; status == ADMIN_OK && i < q->topics_count; i++) {
         const char *topic = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(q->topics[i]));
         topics = arena_printf(&a->arena, "%s %s", topics, topic);
-        status = admin_metadata(a, topic, &(struct kp_metadata_response){0});
+        status = admin_report(a, admin_metadata(a, ADMIN_NEEDED, topic, &(struct kp_metadata_response){0}));
     }
     if (status != ADMIN_OK)
         return status;
@@ -190,7 +191,8 @@ static int alter(struct admin *a, struct kp_alter_autopilot_request request, con
     if (admin_is_dry(a))
         return preview(a, &request);
     struct kp_alter_autopilot_response r;
-    int status = admin_call_controller(a, KP_API_ALTER_AUTOPILOT, &request, &r);
+    int status =
+        admin_report(a, admin_call_controller(a, ADMIN_NEEDED, KP_API_ALTER_AUTOPILOT, &request, &r));
     if (status != ADMIN_OK)
         return status;
     if (r.error_code)

@@ -110,9 +110,9 @@ static void show_activity(const struct admin *a, struct broker_activity b, json_
         json_object_set_new(row, "wait", json_sprintf("%d ms", (int)b.wait_ms));
 }
 
-static void complete_listing(struct admin *a, struct listing *l)
+static void complete_listing(struct admin *a, struct admin_patience patience, struct listing *l)
 {
-    inventory_measure(a, &l->inv);
+    inventory_measure(a, patience, &l->inv);
     read_activity(a, l);
     l->addresses = read_addresses(a);
     l->releases = releases_read(a);
@@ -180,9 +180,8 @@ static void print_hints(struct admin *a, const struct listing *l, const json_t *
 static void print_auto_elect(struct admin *a, broker_id id)
 {
     struct slice value;
-    a->muted = true;
-    (void)configs_value(a, CONFIG_RESOURCE_BROKER, arena_printf(&a->arena, "%d", id), AUTO_ELECT, &value);
-    a->muted = false;
+    (void)configs_value(a, ADMIN_OPTIONAL, CONFIG_RESOURCE_BROKER, arena_printf(&a->arena, "%d", id),
+                        AUTO_ELECT, &value);
     if (value.len > 0 && strcasecmp(arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(value)), "false") == 0)
         printf(AUTO_ELECT " is off on node %d. A controller without it moves no leader back.\n", id);
     else
@@ -247,20 +246,21 @@ static int list(struct admin *a)
                     {"WAITED-FOR", "{wait|-}"}}};
     struct listing l = {0};
     a->impatient = true;
-    int status = inventory_read_overview(a, &l.inv);
-    l.last_known = status != ADMIN_OK && a->no_quorum && inventory_read_last_known(a, &l.inv) == ADMIN_OK;
+    int status = admin_report(a, inventory_read_overview(a, ADMIN_NEEDED, &l.inv));
+    l.last_known = status != ADMIN_OK && a->no_quorum &&
+                   admin_report(a, inventory_read_last_known(a, ADMIN_NEEDED, &l.inv)) == ADMIN_OK;
     if (status != ADMIN_OK && !l.last_known)
         return status;
-    if (l.last_known)
-        a->client->dial_ms = ADMIN_OPTIONAL_DIAL_MS; // nobody has fenced the brokers that are down
-    complete_listing(a, &l);
+    // Without a controller, nobody has fenced the brokers that are down.
+    const struct admin_patience patience = {.limits.dial_ms = l.last_known ? ADMIN_OPTIONAL_DIAL_MS : 0};
+    complete_listing(a, patience, &l);
     json_t *rows = json_array();
     for (const struct inventory_broker *b = l.inv.brokers; b < l.inv.brokers + l.inv.brokers_count; b++) {
         json_t *row = broker_json(a, &l, b);
         json_object_set_new(row, "last_known", json_boolean(l.last_known));
         struct kclient_conn *conn;
         if (l.last_known && !b->info.fenced &&
-            kclient_node(a->client, b->info.broker_id, &conn, &a->err) != 0) {
+            kclient_node_within(a->client, patience.limits, b->info.broker_id, &conn, &a->err) != 0) {
             json_object_set_new(row, "state", json_string("unreachable"));
             json_object_set_new(row, "status", json_string("unreachable"));
         }
@@ -328,14 +328,16 @@ static int describe(struct admin *a)
                     {"SIZE", "{bytes_partial?at least :}{bytes/size}"}}};
     broker_id id;
     struct listing l = {0};
-    int status = admin_need_id(a, "broker", &id) ? inventory_read_overview(a, &l.inv) : ADMIN_USAGE;
+    int status = admin_need_id(a, "broker", &id)
+                     ? admin_report(a, inventory_read_overview(a, ADMIN_NEEDED, &l.inv))
+                     : ADMIN_USAGE;
     if (status != ADMIN_OK)
         return status;
     const struct inventory_broker *b = inventory_broker(&l.inv, id);
     if (!b)
         return admin_refused(a, "broker %d is not registered; 'kraft-admin brokers list' shows the brokers",
                              id);
-    complete_listing(a, &l);
+    complete_listing(a, ADMIN_NEEDED, &l);
     json_t *answer = broker_json(a, &l, b);
     json_object_set_new(answer, "log_dirs", log_dirs_json(b));
     json_object_set_new(answer, "topics", topics_json(&l.inv, id));
@@ -390,7 +392,7 @@ static int preview_undrain(struct admin *a, struct broker_list brokers)
 {
     struct inventory inv = {0};
     struct broker_list drained = broker_list_create(&a->arena, brokers.count);
-    int status = inventory_read_overview(a, &inv);
+    int status = admin_report(a, inventory_read_overview(a, ADMIN_NEEDED, &inv));
     if (status != ADMIN_OK)
         return status;
     for (int32_t i = 0; i < brokers.count; i++) {

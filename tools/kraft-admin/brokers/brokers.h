@@ -21,8 +21,9 @@ int brokers_read_ids(struct admin *a, const char *option, struct broker_list *ou
 int brokers_demote(struct admin *a);
 int brokers_can_restart(struct admin *a);
 // The JSON answer of can-restart for stopping the nodes together, under RESTART_OPTIONS, which the caller
-// frees. ADMIN_OK whatever the verdict, or an exit code after printing the error; *out is then NULL.
-int brokers_restart_verdict(struct admin *a, struct broker_list nodes, json_t **out);
+// frees. It succeeds whatever the verdict. After a failure, *out is NULL.
+struct admin_result brokers_restart_verdict(struct admin *a, struct admin_patience patience,
+                                            struct broker_list nodes, json_t **out);
 // Whether a replica is in sync, or spare (core/controller/restart_risk.h).
 bool brokers_replica_counts(const partition_info *p, broker_id id);
 // Adds a replica that is outside the ISR, with the cause.

@@ -8,7 +8,7 @@
 static int ask(struct admin *a, const struct kp_alter_demotion_request *q,
                struct kp_alter_demotion_response *r)
 {
-    int status = admin_call_controller(a, KP_API_ALTER_DEMOTION, q, r);
+    int status = admin_report(a, admin_call_controller(a, ADMIN_NEEDED, KP_API_ALTER_DEMOTION, q, r));
     if (status == ADMIN_OK && r->error_code)
         return admin_refusal(a, SLICE_LIT("cluster"), r->error_code, r->error_message);
     return status;

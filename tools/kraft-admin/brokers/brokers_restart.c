@@ -178,7 +178,8 @@ static bool is_worse_after_restart(const struct problem_type *type)
 }
 
 // A node that is too old, or does not answer, has no such problem to tell.
-static void check_problems(struct admin *a, struct verdict *v, const struct inventory *inv, bool has_voter)
+static void check_problems(struct admin *a, struct admin_patience patience, struct verdict *v,
+                           const struct inventory *inv, bool has_voter)
 {
     struct problems found = {.arena = &a->arena};
     struct kp_describe_problems_response r;
@@ -192,15 +193,16 @@ static void check_problems(struct admin *a, struct verdict *v, const struct inve
     for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call; call = call->next)
         if (call->response)
             problems_take_response(&found, call->response);
-    if (has_voter && admin_call(a, KP_API_DESCRIBE_PROBLEMS,
-                                &(struct kp_describe_problems_request){.cluster = true}, &r) == 0)
+    if (has_voter && admin_call_within(a, patience, KP_API_DESCRIBE_PROBLEMS,
+                                       &(struct kp_describe_problems_request){.cluster = true}, &r) == 0)
         problems_take_response(&found, &r);
     for (const struct finding *f = found.first; f; f = f->next)
         if (broker_list_has(v->nodes, f->subject.node) && is_worse_after_restart(f->type))
             (void)add_reason(v, f->type->code, true, finding_message(f, &a->arena));
 }
 
-int brokers_restart_verdict(struct admin *a, struct broker_list nodes, json_t **out)
+struct admin_result brokers_restart_verdict(struct admin *a, struct admin_patience patience,
+                                            struct broker_list nodes, json_t **out)
 {
     struct verdict v = {.nodes = nodes, .strict = args_flag(&a->args, "strict")};
     struct quorum_health quorum;
@@ -208,29 +210,29 @@ int brokers_restart_verdict(struct admin *a, struct broker_list nodes, json_t **
     int64_t margin;
     *out = NULL;
     if (!args_number(&a->args, "margin", 0, INT16_MAX, 0, &margin))
-        return admin_usage(a, "%s", a->args.error);
-    int status = quorum_check_health(a, nodes.count == 1 ? nodes.ids[0] : -1, &quorum);
-    if (status == ADMIN_OK)
-        status = inventory_read(a, NULL, nodes.count == 1 ? nodes.ids[0] : INVENTORY_ALL, &inv);
-    if (status != ADMIN_OK)
-        return status;
+        return admin_failure_of_usage(a, "%s", a->args.error);
+    struct admin_result result = quorum_check_health(a, nodes.count == 1 ? nodes.ids[0] : -1, &quorum);
+    if (!result.failed)
+        result = inventory_read(a, patience, NULL, nodes.count == 1 ? nodes.ids[0] : INVENTORY_ALL, &inv);
+    if (result.failed)
+        return result;
     for (const broker_id *id = nodes.ids; id < nodes.ids + nodes.count; id++)
         if (!inventory_broker(&inv, *id) && !broker_list_has(quorum.voters, *id) &&
             !broker_list_has(quorum.observers, *id))
-            return admin_refused(a, "node %d is neither a broker nor a controller of this cluster", *id);
+            return admin_failure(a, "node %d is neither a broker nor a controller of this cluster", *id);
     hmap_init(&v.stops, HMAP_U64);
     for (int32_t i = 0; i < nodes.count; i++)
         (void)hmap_put_u64(&v.stops, (uint64_t)nodes.ids[i], &v);
     v.margin = (int32_t)margin;
     v.reasons = json_array();
     json_t *voters = check_quorum(a, &v, &quorum);
-    check_problems(a, &v, &inv, count_stopping(&v, quorum.voters) > 0);
+    check_problems(a, patience, &v, &inv, count_stopping(&v, quorum.voters) > 0);
     for (enum restart_risk risk = 0; risk < RISK_NONE; risk++)
         check_partitions(a, &v, &inv, risk);
     hmap_fini(&v.stops);
     *out = json_pack("{s:i, s:b, s:o, s:o}", "broker", nodes.ids[0], "can_restart", !v.blocked, "reasons",
                      v.reasons, "quorum", voters);
-    return ADMIN_OK;
+    return ADMIN_SUCCESS;
 }
 
 // Adds the brokers of each --rack, and joins the names. A broker's own list could lack one that has just
@@ -238,7 +240,7 @@ int brokers_restart_verdict(struct admin *a, struct broker_list nodes, json_t **
 static int add_racks(struct admin *a, struct broker_list *nodes, const char **names)
 {
     struct inventory inv;
-    int status = inventory_read(a, NULL, INVENTORY_NONE, &inv), next = 0;
+    int status = admin_report(a, inventory_read(a, ADMIN_NEEDED, NULL, INVENTORY_NONE, &inv)), next = 0;
     if (status != ADMIN_OK)
         return status;
     struct broker_list all = broker_list_create(&a->arena, inv.brokers_count + 1);
@@ -278,7 +280,8 @@ int brokers_can_restart(struct admin *a)
     if (nodes.count > 0 && !admin_need_id(a, "broker", &node))
         return ADMIN_USAGE;
     int status = by_rack ? add_racks(a, &nodes, &rack) : ADMIN_OK;
-    if (status != ADMIN_OK || (status = brokers_restart_verdict(a, nodes, &verdict)) != ADMIN_OK)
+    if (status != ADMIN_OK ||
+        (status = admin_report(a, brokers_restart_verdict(a, ADMIN_NEEDED, nodes, &verdict))) != ADMIN_OK)
         return status;
     if (rack) {
         json_object_del(verdict, "broker");

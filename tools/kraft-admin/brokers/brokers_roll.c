@@ -136,7 +136,7 @@ static int list_nodes(struct admin *a, struct roll *r)
         return admin_failed(a, rc);
     if (cluster.error_code)
         return admin_refusal(a, SLICE_LIT("cluster"), cluster.error_code, cluster.error_message);
-    int status = quorum_ask(a, &quorum, &state);
+    int status = admin_report(a, quorum_ask(a, ADMIN_NEEDED, &quorum, &state));
     if (status != ADMIN_OK)
         return status;
     node_id shared = find_shared_id(a, state);
@@ -159,7 +159,7 @@ static int list_nodes(struct admin *a, struct roll *r)
         add_voter(a, r, &quorum, state->current_voters[i].replica_id,
                   state->current_voters[i].replica_id == state->leader_id);
     struct inventory inv;
-    if ((status = inventory_read(a, NULL, INVENTORY_NONE, &inv)) != ADMIN_OK)
+    if ((status = admin_report(a, inventory_read(a, ADMIN_NEEDED, NULL, INVENTORY_NONE, &inv))) != ADMIN_OK)
         return status;
     for (struct roll_node *node = r->nodes; node < r->nodes + r->count; node++) {
         const struct inventory_broker *b = inventory_broker(&inv, node->facts.id);
@@ -209,7 +209,8 @@ static int plan_steps(struct admin *a, struct roll *r)
 {
     bool by_rack = args_flag(&a->args, "by-rack");
     struct inventory inv = {0};
-    int status = by_rack ? inventory_read(a, NULL, INVENTORY_ALL, &inv) : ADMIN_OK;
+    int status =
+        by_rack ? admin_report(a, inventory_read(a, ADMIN_NEEDED, NULL, INVENTORY_ALL, &inv)) : ADMIN_OK;
     for (int32_t at = 0, step = 1; status == ADMIN_OK && at < r->count; step++) {
         int32_t end =
             by_rack && !r->nodes[at].voter && *r->nodes[at].facts.rack ? gather_rack(r, &inv, at) : at + 1;
@@ -266,43 +267,43 @@ static int dial(struct admin *a, const struct roll_node *node, const struct kcli
 }
 
 // A controller's listener may be closed to this client, so only a broker has to answer.
-static int open_witness(struct admin *a, struct roll_node *node)
+static struct admin_result open_witness(struct admin *a, struct roll_node *node)
 {
     struct kclient_options options = a->client->opts;
     if (dial(a, node, &options, &node->witness) == 0)
-        return ADMIN_OK;
+        return ADMIN_SUCCESS;
     if (node->broker)
-        return admin_refused(a, "node %d does not answer: %s", node->facts.id, a->err.text);
+        return admin_failure(a, "node %d does not answer: %s", node->facts.id, a->err.text);
     options.security = NULL;
     if (a->client->opts.security->protocol != SECURITY_PLAINTEXT)
         (void)dial(a, node, &options, &node->witness);
-    return ADMIN_OK;
+    return ADMIN_SUCCESS;
 }
 
-static int check_up(struct admin *a, const struct roll_node *node, const struct inventory *inv,
-                    const struct quorum_health *quorum)
+static struct admin_result check_up(struct admin *a, const struct roll_node *node,
+                                    const struct inventory *inv, const struct quorum_health *quorum)
 {
     const struct inventory_broker *b = inventory_broker(inv, node->facts.id);
     if (node->broker && (!b || b->info.fenced || b->info.stopping))
-        return admin_refused(a, "broker %d is down", node->facts.id);
+        return admin_failure(a, "broker %d is down", node->facts.id);
     if (node->voter && !broker_list_has(quorum->caught_up, node->facts.id))
-        return admin_refused(a, "voter %d is down or behind", node->facts.id);
-    return ADMIN_OK;
+        return admin_failure(a, "voter %d is down or behind", node->facts.id);
+    return ADMIN_SUCCESS;
 }
 
 // Reads the replicas of `holder`, and checks that the nodes from `first` to `last` are up.
-static int survey(struct admin *a, const struct roll *r, int32_t first, int32_t last, broker_id holder,
-                  struct inventory *inv)
+static struct admin_result survey(struct admin *a, const struct roll *r, int32_t first, int32_t last,
+                                  broker_id holder, struct inventory *inv)
 {
     struct quorum_health quorum = {0};
     bool voters = false;
     for (int32_t i = first; i <= last; i++)
         voters |= r->nodes[i].voter;
-    int status = voters ? quorum_check_health(a, -1, &quorum) : ADMIN_OK;
-    status = status ? status : inventory_read(a, NULL, holder, inv);
-    for (int32_t i = first; status == ADMIN_OK && i <= last; i++)
-        status = check_up(a, &r->nodes[i], inv, &quorum);
-    return status;
+    struct admin_result result = voters ? quorum_check_health(a, -1, &quorum) : ADMIN_SUCCESS;
+    result = result.failed ? result : inventory_read(a, ADMIN_OPTIONAL, NULL, holder, inv);
+    for (int32_t i = first; !result.failed && i <= last; i++)
+        result = check_up(a, &r->nodes[i], inv, &quorum);
+    return result;
 }
 
 static bool is_behind(const struct inventory_partition *p, broker_id id)
@@ -326,55 +327,56 @@ static void note_behind(struct admin *a, const struct roll *r, const struct inve
     }
 }
 
-static int check_safe(struct admin *a, struct roll *r)
+static struct admin_result check_safe(struct admin *a, struct roll *r)
 {
     const struct node_facts *first = &r->nodes[r->done].facts;
     bool alone = r->step_end == r->done + 1;
     struct broker_list ids = broker_list_create(&a->arena, r->step_end - r->done);
     struct inventory inv;
-    int status = survey(a, r, 0, r->count - 1, alone ? first->id : INVENTORY_ALL, &inv);
-    for (struct roll_node *node = &r->nodes[r->done]; status == ADMIN_OK && node < &r->nodes[r->step_end];
+    struct admin_result result = survey(a, r, 0, r->count - 1, alone ? first->id : INVENTORY_ALL, &inv);
+    for (struct roll_node *node = &r->nodes[r->done]; !result.failed && node < &r->nodes[r->step_end];
          node++) {
-        status = open_witness(a, node);
+        result = open_witness(a, node);
         node->epoch = epoch_of(&inv, node->facts.id);
         json_decref(node->behind);
         node->behind = json_object();
         ids.ids[ids.count++] = node->facts.id;
     }
-    if (status != ADMIN_OK)
-        return status;
+    if (result.failed)
+        return result;
     for (int32_t i = 0; i < inv.partitions_count; i++)
         note_behind(a, r, &inv.partitions[i]);
     json_decref(r->verdict);
     const char *who = alone ? arena_printf(&a->arena, "node %d", first->id)
                             : arena_printf(&a->arena, "%d brokers of rack %s", ids.count, first->rack);
-    if ((status = brokers_restart_verdict(a, ids, &r->verdict)) != ADMIN_OK)
-        return status;
+    if ((result = brokers_restart_verdict(a, ADMIN_OPTIONAL, ids, &r->verdict)).failed)
+        return result;
     const json_t *reason;
     for (size_t i = 0; (reason = field_at(r->verdict, "reasons", i)); i++)
         if (json_is_true(json_object_get(reason, "blocking")))
-            return admin_refused(a, "without %s, %s", who, field_text(reason, "message"));
-    return ADMIN_OK;
+            return admin_failure(a, "without %s, %s", who, field_text(reason, "message"));
+    return ADMIN_SUCCESS;
 }
 
-static int check_stopped(struct admin *a, struct roll *r)
+static struct admin_result check_stopped(struct admin *a, struct roll *r)
 {
     const struct roll_node *node = &r->nodes[r->done];
-    return ping(a, node->witness, node) != 0 ? ADMIN_OK
-                                             : admin_refused(a, "node %d has not stopped", node->facts.id);
+    return ping(a, node->witness, node) != 0 ? ADMIN_SUCCESS
+                                             : admin_failure(a, "node %d has not stopped", node->facts.id);
 }
 
-static int check_back(struct admin *a, struct roll *r)
+static struct admin_result check_back(struct admin *a, struct roll *r)
 {
     struct roll_node *node = &r->nodes[r->done];
     broker_id id = node->facts.id;
     struct inventory inv;
     struct missing_brokers why = {0};
-    int status = open_witness(a, node), missing = 0;
-    if (status != ADMIN_OK || (status = survey(a, r, r->done, r->done, id, &inv)) != ADMIN_OK)
-        return status;
+    struct admin_result result = open_witness(a, node);
+    int missing = 0;
+    if (result.failed || (result = survey(a, r, r->done, r->done, id, &inv)).failed)
+        return result;
     if (node->epoch >= 0 && epoch_of(&inv, id) == node->epoch)
-        return admin_refused(a, "broker %d has not restarted", id);
+        return admin_failure(a, "broker %d has not restarted", id);
     for (const struct inventory_partition *p = inv.partitions; p < inv.partitions + inv.partitions_count;
          p++) {
         if (!is_behind(p, id) ||
@@ -383,8 +385,8 @@ static int check_back(struct admin *a, struct roll *r)
         missing++;
         brokers_note_missing(&inv, p->info, id, &why);
     }
-    return missing == 0 ? ADMIN_OK
-                        : admin_refused(a, "%d replica%s of broker %d %s not in sync%s", missing,
+    return missing == 0 ? ADMIN_SUCCESS
+                        : admin_failure(a, "%d replica%s of broker %d %s not in sync%s", missing,
                                         missing == 1 ? "" : "s", id, missing == 1 ? "is" : "are",
                                         missing_brokers_text(&why, &a->arena));
 }
@@ -392,23 +394,25 @@ static int check_back(struct admin *a, struct roll *r)
 // ---- the steps
 
 struct step {
-    struct roll *roll;                             // whose
-    int (*check)(struct admin *a, struct roll *r); // every failure may pass
+    struct roll *roll;                                             // whose
+    struct admin_result (*check)(struct admin *a, struct roll *r); // every failure may pass
 };
 
-static enum waiting_outcome try_step(struct admin *a, void *data, int *status)
+static enum waiting_outcome try_step(struct admin *a, void *data, struct admin_result *result)
 {
     const struct step *step = data;
-    *status = step->check(a, step->roll);
-    return *status == ADMIN_OK ? WAITING_DONE : WAITING_AGAIN;
+    *result = step->check(a, step->roll);
+    return !result->failed ? WAITING_DONE : WAITING_AGAIN;
 }
 
-static int await(struct admin *a, struct roll *r, int (*check)(struct admin *a, struct roll *r))
+static int await(struct admin *a, struct roll *r,
+                 struct admin_result (*check)(struct admin *a, struct roll *r))
 {
-    int status = waiting_poll(a, r->step_ms, try_step, &(struct step){r, check});
-    if (status != ADMIN_OK)
-        (void)admin_refused(a, "gave up after %s: %s", units_duration(r->step_ms).text, a->said.text);
-    return status;
+    struct admin_result waited = waiting_poll(a, r->step_ms, try_step, &(struct step){r, check});
+    if (!waited.failed)
+        return ADMIN_OK;
+    return admin_report(a, admin_reword(a, waited, "gave up after %s: %s", units_duration(r->step_ms).text,
+                                        admin_reason(a, waited)));
 }
 
 // Those that have started are awaited, whatever becomes of the others. The nodes whose command succeeds move

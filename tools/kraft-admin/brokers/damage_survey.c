@@ -46,7 +46,7 @@ int damage_survey_take(struct damage_survey *s)
     struct admin *a = s->admin;
     struct kp_metadata_response metadata;
     damage_survey_close(s);
-    int status = admin_metadata(a, s->topic, &metadata);
+    int status = admin_report(a, admin_metadata(a, ADMIN_NEEDED, s->topic, &metadata));
     if (status != ADMIN_OK)
         return status;
     verify_open(&s->verify, &metadata, s->index);

@@ -273,7 +273,7 @@ static int explain(struct admin *a)
     struct kp_describe_followers_response leader;
     struct inventory inv;
     int status = topic && admin_need_id(a, "partition", &q.partition_index)
-                     ? inventory_read(a, topic, INVENTORY_ALL, &inv)
+                     ? admin_report(a, inventory_read(a, ADMIN_NEEDED, topic, INVENTORY_ALL, &inv))
                      : ADMIN_USAGE;
     if (status != ADMIN_OK)
         return status;

@@ -41,7 +41,8 @@ static int call_controller(struct give_up *g, struct kp_give_up_ranges_request r
     struct kp_give_up_ranges_response response;
     request.topic_id = g->survey.topic_id;
     request.partition_index = g->survey.index;
-    int status = admin_call_controller(g->a, KP_API_GIVE_UP_RANGES, &request, &response);
+    int status = admin_report(
+        g->a, admin_call_controller(g->a, ADMIN_NEEDED, KP_API_GIVE_UP_RANGES, &request, &response));
     if (status != ADMIN_OK)
         return status;
     if (response.error_code == KE_CLUSTER_AUTHORIZATION_FAILED)

@@ -192,7 +192,7 @@ static int partitions_verify(struct admin *a)
         return admin_usage(a, "--throttle takes a rate such as 50MB, not '%s'", rate);
     v.wait_ms = wait_seconds * 1000;
     struct kp_metadata_response metadata;
-    int status = admin_metadata(a, topic, &metadata);
+    int status = admin_report(a, admin_metadata(a, ADMIN_NEEDED, topic, &metadata));
     if (status != ADMIN_OK)
         return status;
     verify_open(&v, &metadata, (partition_id)only);

@@ -20,11 +20,7 @@ static node_id active_controller(struct admin *a)
 {
     struct kp_describe_quorum_response r;
     const quorum_state *s;
-    a->muted = true;
-    a->client->first->opts.timeout_ms = LEADER_TIMEOUT_MS;
-    int status = quorum_ask(a, &r, &s);
-    a->muted = false;
-    return status == ADMIN_OK ? s->leader_id : -1;
+    return quorum_ask(a, ADMIN_OPTIONAL_WITHIN(LEADER_TIMEOUT_MS), &r, &s).failed ? -1 : s->leader_id;
 }
 
 static int cluster(struct admin *a)
@@ -71,7 +67,7 @@ static int cluster(struct admin *a)
 static int preview_unregister(struct admin *a, broker_id id)
 {
     struct inventory inv = {0};
-    int status = inventory_read_overview(a, &inv);
+    int status = admin_report(a, inventory_read_overview(a, ADMIN_NEEDED, &inv));
     if (status != ADMIN_OK)
         return status;
     const struct inventory_broker *b = inventory_broker(&inv, id);

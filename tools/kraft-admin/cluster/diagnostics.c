@@ -41,12 +41,9 @@ static int run_command(struct admin *a, const char *line)
         return ADMIN_USAGE;
     part.verb = part.args.command->name;
     arena_init(&part.arena);
-    int status = admin_connect(&part);
-    if (status == ADMIN_OK) {
-        kclient_set_timeout(part.client, a->timeout_ms);
-        part.client->dial_ms = a->patient ? 0 : ADMIN_OPTIONAL_DIAL_MS;
+    int status = admin_report(&part, admin_connect(&part, ADMIN_NEEDED));
+    if (status == ADMIN_OK)
         status = ((const struct admin_verb *)part.args.command)->run(&part);
-    }
     a->client = part.client;
     a->majority_lost = part.majority_lost;
     json_decref(part.names);
@@ -74,6 +71,8 @@ static void collect(struct admin *a, const char *line, json_t *answers)
 static int diagnostics(struct admin *a)
 {
     json_t *answers = json_object();
+    if (!a->patient) // for all the commands
+        a->client->opts.dial_ms = ADMIN_OPTIONAL_DIAL_MS;
     for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
         collect(a, commands[i], answers);
     const json_t *brokers = json_object_get(json_object_get(answers, "brokers list"), "answer");

@@ -82,7 +82,7 @@ static bool read_moves(struct health *h, bool *is_full)
     const struct kp_list_partition_reassignments_request q = {.timeout_ms = h->a->timeout_ms,
                                                               .topics_count = -1};
     struct kp_list_partition_reassignments_response r = {0};
-    int rc = admin_call(h->a, KP_API_LIST_PARTITION_REASSIGNMENTS, &q, &r);
+    int rc = admin_call_within(h->a, ADMIN_OPTIONAL, KP_API_LIST_PARTITION_REASSIGNMENTS, &q, &r);
     h->may_describe = rc != 0 || r.error_code != KE_CLUSTER_AUTHORIZATION_FAILED;
     if (rc == ERR_UNSUPPORTED || !h->may_describe)
         return h->may_describe;
@@ -110,8 +110,9 @@ static bool check_quorum(struct health *h)
     h->asked_ms = kclient_now_ms();
     if (!read_moves(h, &is_full))
         return false;
-    if (quorum_check_health(h->a, -1, &quorum) != ADMIN_OK) {
-        miss_controller(h, h->a->said.text);
+    struct admin_result result = quorum_check_health(h->a, -1, &quorum);
+    if (result.failed) {
+        miss_controller(h, admin_reason(h->a, result));
         return false;
     }
     set_number(h, "controller", quorum.leader);
@@ -135,7 +136,7 @@ static bool ask_controller(struct health *h)
     const struct kp_describe_problems_request q = {.cluster = true};
     struct kp_describe_problems_response r = {0};
     h->asked_ms = kclient_now_ms();
-    int rc = admin_call(h->a, KP_API_DESCRIBE_PROBLEMS, &q, &r);
+    int rc = admin_call_within(h->a, ADMIN_OPTIONAL, KP_API_DESCRIBE_PROBLEMS, &q, &r);
     if (rc == ERR_UNSUPPORTED && h->relay >= 0) // an older broker cannot forward it
         rc = admin_call_node(h->a, h->relay, KP_API_DESCRIBE_PROBLEMS, -1, &q, &r);
     if (rc == ERR_UNSUPPORTED || (rc == 0 && r.error_code == KE_UNSUPPORTED_VERSION)) {
@@ -455,7 +456,7 @@ static void report_with_racks(struct health *h, struct racked_broker *brokers, s
 }
 
 // Fills h->report, or returns why the cluster cannot be asked.
-static int survey(struct health *h)
+static struct admin_result survey(struct health *h)
 {
     struct admin *a = h->a;
     const struct kp_describe_cluster_request q = {.endpoint_type = 1, .include_fenced_brokers = true};
@@ -467,14 +468,14 @@ static int survey(struct health *h)
     h->has_kraft = false;
     h->relay = -1;
     h->missing = (struct missing_replicas){0};
-    int status = admin_connect(a);
-    if (status != ADMIN_OK || (status = admin_metadata(a, NULL, &m)) != ADMIN_OK)
-        return status;
+    struct admin_result result = admin_connect(a, ADMIN_OPTIONAL);
+    if (result.failed || (result = admin_metadata(a, ADMIN_OPTIONAL, NULL, &m)).failed)
+        return result;
     int rc = kclient_refresh(a->client, &a->err);
     if (rc != 0 || (rc = admin_call(a, KP_API_DESCRIBE_CLUSTER, &q, &cluster)) != 0)
-        return admin_failed(a, rc);
+        return admin_failure_of_call(a, rc);
     if (cluster.error_code)
-        return admin_refusal(a, SLICE_LIT("cluster"), cluster.error_code, cluster.error_message);
+        return admin_failure_of_refusal(a, SLICE_LIT("cluster"), cluster.error_code, cluster.error_message);
     h->report =
         json_pack("{s:b, s:o, s:n, s:[], s:[], s:[]}", "healthy", false, "cluster_id",
                   admin_text(cluster.cluster_id), "controller", "problems", "warnings", "not_checked");
@@ -500,24 +501,24 @@ static int survey(struct health *h)
         check_groups(h);
     report_with_racks(h, brokers, (size_t)cluster.brokers_count);
     json_object_set_new(h->report, "complete", json_boolean(!field_at(h->report, "not_checked", 0)));
-    return ADMIN_OK;
+    return ADMIN_SUCCESS;
 }
 
-static enum waiting_outcome check(struct admin *a, void *data, int *status)
+static enum waiting_outcome check(struct admin *a, void *data, struct admin_result *result)
 {
     struct health *h = data;
-    *status = survey(h);
+    *result = survey(h);
     for (int repeats = 0; h->is_in_doubt && repeats < REPEATS_MAX; repeats++) {
         sleep_ms(REPEAT_PAUSE_MS);
-        *status = survey(h);
+        *result = survey(h);
     }
-    if (*status != ADMIN_OK)
-        return *status == ADMIN_UNREACHABLE ? WAITING_AGAIN : WAITING_FAILED;
+    if (result->failed)
+        return admin_status_unreported(*result) == ADMIN_UNREACHABLE ? WAITING_AGAIN : WAITING_FAILED;
     const json_t *first = field_at(h->report, "problems", 0);
     json_object_set_new(h->report, "healthy", json_boolean(!first));
     if (!first)
         return WAITING_DONE;
-    *status = admin_refused(a, "%s; next: %s", field_text(first, "message"), field_text(first, "next"));
+    *result = admin_failure(a, "%s; next: %s", field_text(first, "message"), field_text(first, "next"));
     bool needs_a_person = count_found(h, PROBLEM_RECORDS_LOST) > 0;
     return needs_a_person ? WAITING_FAILED : WAITING_AGAIN;
 }
@@ -532,14 +533,14 @@ static int health(struct admin *a)
         return admin_usage(a, "%s", a->args.error);
     a->timeout_ms = timed ? a->timeout_ms : ANSWER_MS;
     h.moving = json_object();
-    int status = waiting_poll(a, seconds < 0 ? WAITING_FOREVER : 1000 * seconds, check, &h);
-    if (h.report)
+    struct admin_result result = waiting_poll(a, seconds < 0 ? WAITING_FOREVER : 1000 * seconds, check, &h);
+    if (h.report) // it shows the problem that the result names
         health_print(a, h.report);
     else
-        (void)admin_refused(a, "%s", a->said.text);
+        (void)admin_refused(a, "%s", admin_reason(a, result));
     json_decref(h.report);
     json_decref(h.moving);
-    return status;
+    return admin_status_unreported(result);
 }
 
 static const struct args_option options[] = {

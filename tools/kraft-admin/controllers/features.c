@@ -15,7 +15,7 @@
 #define DOWNGRADE_SAFE 2
 #define DOWNGRADE_ANY 3
 
-static int ask(struct admin *a, struct kp_api_versions_response *r)
+static struct admin_result ask(struct admin *a, struct kp_api_versions_response *r)
 {
     struct kp_api_versions_request q;
     struct kclient_conn *conn;
@@ -27,19 +27,20 @@ static int ask(struct admin *a, struct kp_api_versions_response *r)
         rc = kclient_call(conn, KP_API_API_VERSIONS, kclient_version(conn, KP_API_API_VERSIONS, 4), &q, r,
                           &a->arena, &a->err);
     if (rc)
-        return admin_failed(a, rc);
-    return r->error_code ? admin_refusal(a, SLICE_LIT("ApiVersions"), r->error_code, SLICE_NULL) : ADMIN_OK;
+        return admin_failure_of_call(a, rc);
+    return r->error_code ? admin_failure_of_refusal(a, SLICE_LIT("ApiVersions"), r->error_code, SLICE_NULL)
+                         : ADMIN_SUCCESS;
 }
 
-int features_level(struct admin *a, const char *name, int *level)
+struct admin_result features_level(struct admin *a, const char *name, int *level)
 {
     struct kp_api_versions_response r = {0};
-    int status = ask(a, &r);
+    struct admin_result result = ask(a, &r);
     *level = 0;
-    for (int32_t i = 0; status == ADMIN_OK && i < r.finalized_features_count; i++)
+    for (int32_t i = 0; !result.failed && i < r.finalized_features_count; i++)
         if (slice_equal_str(r.finalized_features[i].name, name))
             *level = r.finalized_features[i].max_version_level;
-    return status;
+    return result;
 }
 
 static int apis(struct admin *a)
@@ -47,7 +48,7 @@ static int apis(struct admin *a)
     struct kp_api_versions_response r;
     static const struct view view = {
         .columns = {{"KEY", "{key}"}, {"API", "{api|?}"}, {"VERSIONS", "{min_version}-{max_version}"}}};
-    int status = ask(a, &r);
+    int status = admin_report(a, ask(a, &r));
     if (status)
         return status;
     json_t *rows = json_array();
@@ -82,7 +83,7 @@ static int features_describe(struct admin *a)
     static const struct view view = {.columns = {{"FEATURE", "{feature}"},
                                                  {"LEVEL", "{level}"},
                                                  {"SUPPORTED", "{min_supported}-{max_supported}"}}};
-    int status = ask(a, &r);
+    int status = admin_report(a, ask(a, &r));
     if (status)
         return status;
     json_t *rows = json_array();
@@ -115,9 +116,7 @@ static long parse_level(struct slice feature, const char *text)
 static int report_levels(struct admin *a, const struct kp_update_features_request *q)
 {
     struct kp_api_versions_response known;
-    a->muted = true;
-    bool answered = ask(a, &known) == ADMIN_OK;
-    a->muted = false;
+    bool answered = !ask(a, &known).failed;
     json_t *levels = json_object();
     for (int32_t i = 0; i < q->feature_updates_count; i++) {
         const struct kp_update_features_request_feature_update_key *u = &q->feature_updates[i];

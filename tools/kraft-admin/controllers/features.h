@@ -5,7 +5,7 @@
 
 #include "tools/kraft-admin/session/admin.h"
 
-// The level in force; 0 if the feature is off. ADMIN_OK or an exit code.
-int features_level(struct admin *a, const char *name, int *level);
+// The level in force; 0 if the feature is off.
+struct admin_result features_level(struct admin *a, const char *name, int *level);
 
 #endif

@@ -303,13 +303,13 @@ static void check_answer(struct survey *s, const struct kclient_node_call *call,
         check_log_dirs(s, call, subject);
 }
 
-static void check_brokers(struct survey *s, unsigned first)
+static void check_brokers(struct survey *s, struct kclient_limits limits, unsigned first)
 {
-    struct kclient_calls calls = {.arena = &s->scratch};
+    struct kclient_calls calls = {.arena = &s->scratch, .limits = limits};
     for (unsigned i = first; i < s->c->count && i < first + BROKERS_AT_ONCE; i++) {
         struct migrate_node *n = &s->c->nodes[i];
         struct kclient_conn *conn;
-        if (kclient_node(s->a->client, n->id, &conn, &s->a->err) == 0)
+        if (kclient_node_within(s->a->client, limits, n->id, &conn, &s->a->err) == 0)
             add_questions(s, &calls, conn, n);
         else
             findings_add(s->f, &incomplete, node_name(s, n->id), "A broker cannot be reached: %s",
@@ -384,11 +384,10 @@ static bool is_of_other_kind(const struct migrate_node *voter, const struct migr
 static void check_quorum(struct survey *s)
 {
     struct quorum_health health;
-    s->a->muted = true;
-    int status = quorum_check_health(s->a, -1, &health);
-    s->a->muted = false;
-    if (status != ADMIN_OK) {
-        findings_add(s->f, &incomplete, NULL, "The quorum cannot be described: %s", s->a->said.text);
+    struct admin_result result = quorum_check_health(s->a, -1, &health);
+    if (result.failed) {
+        findings_add(s->f, &incomplete, NULL, "The quorum cannot be described: %s",
+                     admin_reason(s->a, result));
         return;
     }
     s->c->leader = health.leader;
@@ -510,13 +509,13 @@ static void check_all(struct survey *s, const struct kp_metadata_response *m)
             n->broker = true;
     }
     qsort(s->c->nodes, s->c->count, sizeof *s->c->nodes, compare_nodes);
-    s->a->client->dial_ms = s->a->timeout_ms; // silent brokers are waited for once, and together
-    (void)admin_ask_listed(s->a, m, KP_API_API_VERSIONS, NULL);
+    // Silent brokers are waited for once, and together.
+    const struct admin_patience once = {.limits.dial_ms = s->a->timeout_ms};
+    (void)admin_ask_listed(s->a, once, m, KP_API_API_VERSIONS, NULL);
     for (unsigned i = 0; i < s->c->count; i += BROKERS_AT_ONCE) {
-        check_brokers(s, i);
+        check_brokers(s, once.limits, i);
         forget_responses(s);
     }
-    s->a->client->dial_ms = 0;
     int next = 0;
     for (const char *address; (address = args_each(&s->a->args, "controller", &next));)
         check_controller(s, address);
@@ -531,7 +530,7 @@ static void check_all(struct survey *s, const struct kp_metadata_response *m)
 int migrate_survey(struct admin *a, struct migrate_cluster *c)
 {
     struct kp_metadata_response m;
-    int status = admin_metadata(a, NULL, &m);
+    int status = admin_report(a, admin_metadata(a, ADMIN_NEEDED, NULL, &m));
     if (status != ADMIN_OK)
         return status;
     int rc = kclient_refresh(a->client, &a->err);

@@ -18,7 +18,8 @@
 
 #define ONLINE_MS 2000 // the default of controller.quorum.fetch.timeout.ms
 
-int quorum_ask(struct admin *a, struct kp_describe_quorum_response *r, const quorum_state **state)
+struct admin_result quorum_ask(struct admin *a, struct admin_patience patience,
+                               struct kp_describe_quorum_response *r, const quorum_state **state)
 {
     struct kp_describe_quorum_request q;
     struct kp_describe_quorum_request_topic_data topic;
@@ -31,22 +32,20 @@ int quorum_ask(struct admin *a, struct kp_describe_quorum_response *r, const quo
     topic.partitions_count = 1;
     q.topics = &topic;
     q.topics_count = 1;
-    bool impatient = a->impatient;
-    a->impatient = true;
-    int rc = admin_call(a, KP_API_DESCRIBE_QUORUM, &q, r);
-    a->impatient = impatient;
+    patience.impatient = true;
+    int rc = admin_call_within(a, patience, KP_API_DESCRIBE_QUORUM, &q, r);
     if (rc)
-        return admin_failed(a, rc);
+        return admin_failure_of_call(a, rc);
     if (r->error_code)
-        return admin_refusal(a, topic.topic_name, r->error_code, r->error_message);
+        return admin_failure_of_refusal(a, topic.topic_name, r->error_code, r->error_message);
     if (r->topics_count != 1 || r->topics[0].partitions_count != 1)
-        return admin_refused(a, "the quorum is missing from the response");
+        return admin_failure(a, "the quorum is missing from the response");
     *state = &r->topics[0].partitions[0];
     if ((*state)->error_code == KE_NOT_LEADER_OR_FOLLOWER && no_quorum_find(a, a->client->first))
-        return admin_failed(a, ERR_TIMEOUT); // a controller was asked directly
+        return admin_failure_of_call(a, ERR_TIMEOUT); // a controller was asked directly
     if ((*state)->error_code)
-        return admin_refusal(a, topic.topic_name, (*state)->error_code, (*state)->error_message);
-    return ADMIN_OK;
+        return admin_failure_of_refusal(a, topic.topic_name, (*state)->error_code, (*state)->error_message);
+    return ADMIN_SUCCESS;
 }
 
 const replica_state *quorum_find_voter(const quorum_state *s, node_id id)
@@ -100,7 +99,7 @@ static bool directory_of(struct admin *a, int32_t id, bool voter, struct uuid *o
             (void)admin_usage(a, "--directory-id must be 22 characters, as kraft-format prints it");
         return good;
     }
-    if (quorum_ask(a, &r, &s))
+    if (admin_report(a, quorum_ask(a, ADMIN_NEEDED, &r, &s)))
         return false;
     const replica_state *found = voter ? quorum_find_voter(s, id) : quorum_find_observer(s, id);
     if (found) {
@@ -137,7 +136,7 @@ static bool first_attempt_left(struct admin *a, node_id id, const struct uuid *d
 {
     struct kp_describe_quorum_response r;
     const quorum_state *s;
-    if (!a->was_repeated || quorum_ask(a, &r, &s) != ADMIN_OK)
+    if (!a->was_repeated || admin_report(a, quorum_ask(a, ADMIN_NEEDED, &r, &s)) != ADMIN_OK)
         return false;
     const replica_state *voter = quorum_find_voter(s, id);
     return directory_id ? voter && uuid_equal(voter->replica_directory_id, *directory_id) : !voter;
@@ -179,7 +178,7 @@ static int await_observer(struct admin *a, node_id id, const char **listener, bo
     struct kp_describe_quorum_response r;
     const quorum_state *s;
     for (int64_t deadline = kclient_now_ms() + QUORUM_SETTLE_MS;; sleep_ms(QUORUM_SETTLE_POLL_MS)) {
-        int status = quorum_ask(a, &r, &s);
+        int status = admin_report(a, quorum_ask(a, ADMIN_NEEDED, &r, &s));
         if (status != ADMIN_OK)
             return status;
         const replica_state *observer = quorum_find_observer(s, id);
@@ -196,7 +195,7 @@ static int preview_voters(struct admin *a, node_id id, int change)
 {
     struct kp_describe_quorum_response r;
     const quorum_state *s;
-    int status = quorum_ask(a, &r, &s);
+    int status = admin_report(a, quorum_ask(a, ADMIN_NEEDED, &r, &s));
     if (status != ADMIN_OK)
         return status;
     const replica_state *voter = quorum_find_voter(s, id);
@@ -288,7 +287,7 @@ static int preview_unregister(struct admin *a, node_id id)
 {
     struct kp_describe_quorum_response r;
     const quorum_state *s;
-    int status = quorum_ask(a, &r, &s);
+    int status = admin_report(a, quorum_ask(a, ADMIN_NEEDED, &r, &s));
     if (status != ADMIN_OK)
         return status;
     if (quorum_find_voter(s, id))

@@ -26,12 +26,13 @@ struct quorum_health {
         lagging; // further ones that answered during the check, and were caught up not long ago
 };
 
-// These return ADMIN_OK, or an exit code after printing the error.
-int quorum_ask(struct admin *a, struct kp_describe_quorum_response *r,
-               const struct kp_describe_quorum_response_partition_data **state);
+// Those that return an int give ADMIN_OK, or an exit code after printing the error.
+struct admin_result quorum_ask(struct admin *a, struct admin_patience patience,
+                               struct kp_describe_quorum_response *r,
+                               const struct kp_describe_quorum_response_partition_data **state);
 // Takes up to two seconds if a voter has just frozen. Returns at once, without `caught_up`, if `node` is
 // given (not -1) and is not a voter.
-int quorum_check_health(struct admin *a, node_id node, struct quorum_health *out);
+struct admin_result quorum_check_health(struct admin *a, node_id node, struct quorum_health *out);
 // In a dry run, these two send nothing.
 // `listener` is NAME://HOST:PORT; NULL takes every --listener.
 int quorum_add_voter_at(struct admin *a, node_id id, struct uuid directory_id, const char *listener);
@@ -53,6 +54,6 @@ bool quorum_is_online(const quorum_state *s, const replica_state *replica);
 
 // quorum_backup.c: fills an initialized copy from a node that is up to date. 0, or an ERR_ code with a->err.
 struct metadata_copy;
-int quorum_fetch_copy(struct admin *a, struct metadata_copy *copy);
+int quorum_fetch_copy(struct admin *a, struct metadata_copy *copy, int16_t *refusal); // as of copy_fetch
 
 #endif

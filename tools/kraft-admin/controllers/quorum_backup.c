@@ -5,14 +5,15 @@
 #include "tools/kraft-admin/session/dry_run.h"
 
 // A broker that has lost the controller may be far behind, and its copy must not replace a good backup.
-static int fetch_current(struct admin *a, struct kclient_conn *conn, struct metadata_copy *copy)
+static int fetch_current(struct admin *a, struct kclient_conn *conn, struct metadata_copy *copy,
+                         int16_t *refusal)
 {
     struct kp_copy_metadata_request request;
     kp_copy_metadata_request_init(&request);
     request.with_records = true;
     metadata_copy_fini(copy);
     metadata_copy_init(copy);
-    int err = copy_fetch(conn, &request, copy, &a->err);
+    int err = copy_fetch(conn, &request, copy, refusal, &a->err);
     if (err == 0 && (copy->header.active_controller < 0 || image_metadata_version(copy->image) == 0))
         err = err_set(&a->err, ERR_NOTLEADER,
                       "it is not in touch with an active controller, so its metadata may be out of date");
@@ -21,20 +22,19 @@ static int fetch_current(struct admin *a, struct kclient_conn *conn, struct meta
     return err;
 }
 
-int quorum_fetch_copy(struct admin *a, struct metadata_copy *copy)
+int quorum_fetch_copy(struct admin *a, struct metadata_copy *copy, int16_t *refusal)
 {
     struct kclient_conn *conn = NULL;
     int err = kclient_any(a->client, &conn, &a->err);
     if (err == 0)
-        err = fetch_current(a, conn, copy);
+        err = fetch_current(a, conn, copy, refusal);
     bool another_may_do = err == ERR_NOTLEADER || err == ERR_UNSUPPORTED;
     if (!another_may_do || kclient_refresh(a->client, NULL) != 0)
         return err;
-    a->client->dial_ms = ADMIN_OPTIONAL_DIAL_MS;
+    const struct kclient_limits limits = {.dial_ms = ADMIN_OPTIONAL_DIAL_MS};
     for (size_t i = 0; err != 0 && i < a->client->brokers_count; i++)
-        if (kclient_node(a->client, a->client->brokers[i].id, &conn, NULL) == 0)
-            err = fetch_current(a, conn, copy);
-    a->client->dial_ms = 0;
+        if (kclient_node_within(a->client, limits, a->client->brokers[i].id, &conn, NULL) == 0)
+            err = fetch_current(a, conn, copy, refusal);
     return err;
 }
 
@@ -67,7 +67,7 @@ static int backup(struct admin *a)
         return ADMIN_USAGE;
     struct metadata_copy copy;
     metadata_copy_init(&copy);
-    int err = quorum_fetch_copy(a, &copy);
+    int err = quorum_fetch_copy(a, &copy, NULL);
     int status = err ? admin_failed(a, err) : store(a, file, &copy);
     metadata_copy_fini(&copy);
     return status;

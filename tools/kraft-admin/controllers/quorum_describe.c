@@ -110,7 +110,7 @@ int quorum_describe_command(struct admin *a)
 {
     struct kp_describe_quorum_response r;
     const quorum_state *s;
-    int status = quorum_ask(a, &r, &s);
+    int status = admin_report(a, quorum_ask(a, ADMIN_NEEDED, &r, &s));
     if (status != ADMIN_OK && a->no_quorum)
         print_without_leader(a, a->no_quorum);
     if (status != ADMIN_OK)

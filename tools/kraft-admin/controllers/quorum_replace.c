@@ -22,7 +22,7 @@ static int look(struct admin *a, struct replacement *r)
 {
     struct kp_describe_quorum_response response;
     const quorum_state *s;
-    int status = quorum_ask(a, &response, &s);
+    int status = admin_report(a, quorum_ask(a, ADMIN_NEEDED, &response, &s));
     if (status != ADMIN_OK)
         return status;
     r->is_static = s->current_voters_count > 0 && uuid_is_zero(s->current_voters[0].replica_directory_id);

@@ -15,13 +15,13 @@
 
 // `since` is a time on the leader's clock; -1 sets it to now. Only later contact counts, so a voter that died
 // a moment ago is not taken for healthy.
-static int read_health(struct admin *a, time_ms *since, struct quorum_health *out)
+static struct admin_result read_health(struct admin *a, time_ms *since, struct quorum_health *out)
 {
     struct kp_describe_quorum_response r;
     const struct kp_describe_quorum_response_partition_data *s;
-    int status = quorum_ask(a, &r, &s);
-    if (status != ADMIN_OK)
-        return status;
+    struct admin_result result = quorum_ask(a, ADMIN_NEEDED, &r, &s);
+    if (result.failed)
+        return result;
     *out = (struct quorum_health){s->leader_id,
                                   s->leader_epoch,
                                   broker_list_create(&a->arena, s->current_voters_count),
@@ -52,7 +52,7 @@ static int read_health(struct admin *a, time_ms *since, struct quorum_health *ou
         if (quorum_listener_of(a, o) && quorum_is_online(s, o) && !quorum_find_voter(s, o->replica_id))
             out->idle_controller = o->replica_id;
     }
-    return ADMIN_OK;
+    return ADMIN_SUCCESS;
 }
 
 static int64_t patience_ms(const struct quorum_health *q)
@@ -63,31 +63,32 @@ static int64_t patience_ms(const struct quorum_health *q)
     return awaited > 0 ? RETURN_MS : 0;
 }
 
-int quorum_check_health(struct admin *a, node_id node, struct quorum_health *out)
+struct admin_result quorum_check_health(struct admin *a, node_id node, struct quorum_health *out)
 {
     time_ms since = -1;
-    int status = read_health(a, &since, out);
+    struct admin_result result = read_health(a, &since, out);
     int64_t begun = kclient_now_ms();
-    while (status == ADMIN_OK && (node < 0 || broker_list_has(out->voters, node)) &&
+    while (!result.failed && (node < 0 || broker_list_has(out->voters, node)) &&
            kclient_now_ms() - begun < patience_ms(out)) {
         sleep_ms(POLL_MS);
-        status = read_health(a, &since, out);
+        result = read_health(a, &since, out);
     }
-    return status;
+    return result;
 }
 
 static int hand_over(struct admin *a, node_id to, struct quorum_health *quorum)
 {
     struct kp_transfer_quorum_leader_request q = {.leader_epoch = quorum->epoch, .voter_id = to};
     struct kp_transfer_quorum_leader_response r;
-    int status = admin_call_controller(a, KP_API_TRANSFER_QUORUM_LEADER, &q, &r);
+    int status =
+        admin_report(a, admin_call_controller(a, ADMIN_NEEDED, KP_API_TRANSFER_QUORUM_LEADER, &q, &r));
     if (status == ADMIN_OK && r.error_code && r.error_code != KE_FENCED_LEADER_EPOCH)
         return admin_refusal(a, SLICE_LIT("quorum"), r.error_code, r.error_message);
     int64_t deadline = kclient_now_ms() + a->client->opts.timeout_ms;
     for (time_ms since = -1;
          status == ADMIN_OK && quorum->epoch == q.leader_epoch && kclient_now_ms() < deadline;) {
         sleep_ms(POLL_MS);
-        status = read_health(a, &since, quorum);
+        status = admin_report(a, read_health(a, &since, quorum));
     }
     if (status == ADMIN_OK && quorum->leader != to)
         return admin_refused(a, "voter %d did not take over; node %d is the active controller", to,
@@ -105,7 +106,7 @@ int quorum_transfer(struct admin *a)
     if (kclient_version(a->client->first, KP_API_METADATA, -1) < 0)
         return admin_usage(
             a, "name a broker in --bootstrap-server: a controller stops answering once it has handed over");
-    int status = quorum_check_health(a, to, &quorum);
+    int status = admin_report(a, quorum_check_health(a, to, &quorum));
     if (status != ADMIN_OK)
         return status;
     node_id previous = quorum.leader;

@@ -46,7 +46,8 @@ static int collect(struct admin *a, const struct kp_metadata_response *m, const 
     for (enum client_role role = 0; role < CLIENT_ROLES; role++)
         client_tally_init(&tallies[role], &a->arena, SIZE_MAX);
     client_report report;
-    for (const struct kclient_node_call *call = admin_ask_listed(a, m, KP_API_DESCRIBE_CLIENTS, &request);
+    for (const struct kclient_node_call *call =
+             admin_ask_listed(a, ADMIN_NEEDED, m, KP_API_DESCRIBE_CLIENTS, &request);
          call; call = call->next) {
         if (take_report(a, call, &report) != ADMIN_OK)
             status = ADMIN_REFUSED;
@@ -187,7 +188,7 @@ static int clients_list(struct admin *a)
                                                      {"REC/BATCH", "{batch_records|-}"}}};
     const char *topic = args_value(&a->args, "topic");
     struct kp_metadata_response m;
-    int status = admin_metadata(a, topic, &m);
+    int status = admin_report(a, admin_metadata(a, ADMIN_NEEDED, topic, &m));
     if (status != ADMIN_OK)
         return status;
     int err = kclient_refresh(a->client, &a->err);

@@ -28,7 +28,7 @@ static int warn_of_deletion(struct group_client *g, const json_t *changed)
 
 static void preview_deletion(struct group_client *g, struct group_batch batch, json_t *rows)
 {
-    groups_lookup(g, batch);
+    (void)admin_report(g->a, groups_lookup(g, batch));
     for (size_t i = 0; i < batch.count; i++) {
         struct group_entry *e = batch.at[i];
         if (e->status == ADMIN_OK && !e->described)
@@ -37,7 +37,7 @@ static void preview_deletion(struct group_client *g, struct group_batch batch, j
             e->status = refuse_with_members(g->a, e->id);
     }
     const struct impact_undo *undo = NULL;
-    groups_read_offsets(g, batch, COMMITS_WITH_AGES);
+    (void)admin_report(g->a, groups_read_offsets(g, batch, COMMITS_WITH_AGES));
     batch = group_batch_where(g, batch, NULL);
     for (size_t i = 0; i < batch.count; i++) {
         const struct group_entry *e = batch.at[i];
@@ -66,13 +66,12 @@ static bool may_be_missing(const struct group_entry *e)
 // Afterwards a group that exists has `offsets` or is `described`. A refusal is left to the deletion.
 static void look_before_deletion(struct group_client *g, struct group_batch batch)
 {
-    (void)group_batch_try_commits(g, batch, COMMITS_WITH_AGES);
+    (void)admin_report(g->a, group_batch_try_commits(g, batch, COMMITS_WITH_AGES));
     for (size_t i = 0; !was_previewed(g->a) && i < batch.count; i++)
         groups_warn_of_use(g, batch.at[i], NULL);
     batch = group_batch_where(g, batch, may_be_missing);
-    g->a->muted = true;
-    groups_lookup(g, batch);
-    g->a->muted = false;
+    struct group_client optional = group_with_patience(g, ADMIN_OPTIONAL);
+    (void)groups_lookup(&optional, batch);
     for (size_t i = 0; i < batch.count; i++)
         batch.at[i]->status = ADMIN_OK;
 }
@@ -82,7 +81,7 @@ static void delete_groups(struct group_client *g, struct group_batch batch, json
     static const struct group_api api = {KP_API_DELETE_GROUPS, DELETE_GROUPS_VERSION, "results", ask_deletion,
                                          false};
     look_before_deletion(g, batch);
-    group_batch_call(g, batch, &api);
+    (void)admin_report(g->a, group_batch_call(g, batch, &api));
     batch = group_batch_where(g, batch, NULL);
     for (size_t i = 0; i < batch.count; i++) {
         struct group_entry *e = batch.at[i];
@@ -94,7 +93,7 @@ static void delete_groups(struct group_client *g, struct group_batch batch, json
         if (e->error == KE_NONE)
             json_array_append_new(rows, json_pack("{s:s}", "group", e->id));
     }
-    group_batch_check(g, batch);
+    (void)admin_report(g->a, group_batch_check(g, batch));
 }
 
 static int groups_delete(struct group_client *g)
@@ -122,8 +121,9 @@ static int groups_delete(struct group_client *g)
 static int delete_committed_offsets(struct group_client *g, json_t *table)
 {
     json_t *r;
-    int status = group_call(g, KP_API_OFFSET_DELETE, 0,
-                            json_pack("{s:s, s:O}", "groupId", g->id, "topics", group_topics(g, table)), &r);
+    int status = admin_report(
+        g->a, group_call(g, KP_API_OFFSET_DELETE, 0,
+                         json_pack("{s:s, s:O}", "groupId", g->id, "topics", group_topics(g, table)), &r));
     if (status)
         json_object_clear(table);
     return status ? status : group_check_rows(g, r, table);
@@ -184,10 +184,8 @@ static int try_offset_deletion(struct group_client *g, json_t *table)
 {
     struct group_batch one = group_batch_of_one(g);
     const struct group_entry *e = one.at[0];
-    g->a->muted = true;
-    groups_lookup(g, one);
-    g->a->muted = false;
-    if (e->status != ADMIN_OK) {
+    struct group_client optional = group_with_patience(g, ADMIN_OPTIONAL);
+    if (groups_lookup(&optional, one).failed) {
         (void)admin_refused(
             g->a, "warning: the members of %s are unknown; it refuses this for a topic that it reads", g->id);
         return ADMIN_OK;
@@ -272,7 +270,7 @@ static int groups_remove_members(struct group_client *g)
     if (args_flag(&a->args, "all") == args_flag(&a->args, "member"))
         return admin_usage(a, "give either --member or --all");
     json_t *group, *leaving = group_hold(g, json_object()), *r = NULL, *m;
-    int next = 0, status = group_lookup(g, &group);
+    int next = 0, status = admin_report(g->a, group_lookup(g, &group));
     if (status || !group)
         return status ? status : admin_refused(a, "group %s does not exist", g->id);
     for (const char *id; (id = args_each(&a->args, "member", &next));)
@@ -284,9 +282,12 @@ static int groups_remove_members(struct group_client *g)
     if (admin_is_dry(a))
         return preview_leaving(a, members);
     if (json_array_size(members) > 0) {
-        status = g->share ? share_group_remove_members(g, members, &r)
-                          : group_call(g, KP_API_LEAVE_GROUP, LEAVE_GROUP_VERSION,
-                                       json_pack("{s:s, s:O}", "groupId", g->id, "members", members), &r);
+        status =
+            g->share
+                ? share_group_remove_members(g, members, &r)
+                : admin_report(g->a,
+                               group_call(g, KP_API_LEAVE_GROUP, LEAVE_GROUP_VERSION,
+                                          json_pack("{s:s, s:O}", "groupId", g->id, "members", members), &r));
     }
     if (status)
         return status;
@@ -299,7 +300,7 @@ static int groups_remove_members(struct group_client *g)
             json_array_append_new(removed, json_pack("{s:s, s:O}", "member_id", field_text(m, "memberId"),
                                                      "instance_id", json_object_get(m, "groupInstanceId")));
     (void)admin_print(a, removed, &view);
-    return group_check(g, r);
+    return admin_report(g->a, group_check(g, r));
 }
 
 // ---- commands
@@ -309,7 +310,7 @@ static int run(struct admin *a, int (*command)(struct group_client *g))
     if (command != groups_list && !admin_need(a, "group"))
         return ADMIN_USAGE;
     struct group_client g;
-    int status = group_open(&g, a);
+    int status = admin_report(a, group_open(&g, a));
     if (status == ADMIN_OK)
         status = command(&g);
     group_close(&g);

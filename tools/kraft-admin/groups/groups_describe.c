@@ -72,9 +72,7 @@ static const struct view threads_view = {.line = HEADLINE,
 static void add_share_configs(struct group_client *g, json_t *group)
 {
     json_t *configs = group_hold(g, json_object());
-    g->a->muted = true;
-    bool known = configs_of_group(g->a, slice_str(g->id), configs) == ADMIN_OK;
-    g->a->muted = false;
+    bool known = !configs_of_group(g->a, slice_str(g->id), configs).failed;
     json_object_set(group, "configs", known ? configs : json_null());
 }
 
@@ -144,14 +142,14 @@ static int refuse_unknown(struct admin *a, const char *id)
 
 static void describe_batch(struct group_client *g, struct group_batch batch, json_t *groups)
 {
-    groups_lookup(g, batch);
+    (void)admin_report(g->a, groups_lookup(g, batch));
     for (size_t i = 0; i < batch.count; i++) {
         struct group_entry *e = batch.at[i];
         e->summary = e->described;
         if (e->status == ADMIN_OK && !e->described)
             e->status = refuse_unknown(g->a, e->id);
     }
-    groups_add_lag(g, batch);
+    (void)admin_report(g->a, groups_add_lag(g, batch));
     for (size_t i = 0; i < batch.count; i++) {
         struct group_entry *e = batch.at[i];
         g->id = e->id;
@@ -275,24 +273,29 @@ static void keep_named(json_t *groups, const json_t *names)
     json_object_update_new(groups, kept);
 }
 
-// Once a group has failed, the rest are not waited for. *missed counts those that are left without a lag.
-static int add_lag(struct group_client *g, const json_t *groups, enum kclient_patience patience,
-                   size_t *missed)
+// Returns how many groups have failed.
+static size_t forget_failed_lags(struct group_batch batch)
+{
+    size_t failed = 0;
+    for (size_t i = 0; i < batch.count; i++) {
+        if (batch.at[i]->status == ADMIN_OK)
+            continue;
+        groups_forget_lag(batch.at[i]->summary);
+        failed++;
+    }
+    return failed;
+}
+
+// Once a group has failed, the rest are not waited for.
+static int add_lag(struct group_client *g, const json_t *groups)
 {
     int status = ADMIN_OK;
     for (size_t next = 0; next < json_array_size(groups); group_release(g)) {
         struct group_batch batch = group_batch_next(g, groups, &next);
-        if (kclient_now_ms() < g->a->client->deadline_ms)
-            g->a->client->deadline_ms = kclient_now_ms() + QUICK_LAG_MS;
-        batch.patience = status == ADMIN_OK ? patience : KCLIENT_BRIEF;
-        groups_add_lag(g, batch);
+        batch.patience = status == ADMIN_OK ? KCLIENT_INSIST : KCLIENT_BRIEF;
+        (void)admin_report(g->a, groups_add_lag(g, batch));
         status = group_batch_status(batch, status);
-        for (size_t i = 0; i < batch.count; i++) {
-            if (batch.at[i]->status == ADMIN_OK)
-                continue;
-            groups_forget_lag(batch.at[i]->summary);
-            ++*missed;
-        }
+        (void)forget_failed_lags(batch);
     }
     return status;
 }
@@ -300,17 +303,21 @@ static int add_lag(struct group_client *g, const json_t *groups, enum kclient_pa
 // A lag that nobody asked for must neither fail the list nor hold it up for long.
 static void add_lag_if_quick(struct group_client *g, json_t *groups)
 {
-    struct admin *a = g->a;
+    struct group_client quick = group_with_patience(g, ADMIN_OPTIONAL_WITHIN(QUICK_ANSWER_MS));
+    struct kclient_limits *limits = &quick.patience.limits;
     size_t missed = 0;
-    kclient_set_timeout(a->client, QUICK_ANSWER_MS < a->timeout_ms ? QUICK_ANSWER_MS : a->timeout_ms);
-    a->client->dial_ms = ADMIN_OPTIONAL_DIAL_MS;
-    a->client->deadline_ms = kclient_now_ms() + QUICK_LAG_MS;
-    a->muted = true;
-    (void)add_lag(g, groups, KCLIENT_BRIEF, &missed);
-    a->client->deadline_ms = 0;
-    a->muted = false;
+    limits->dial_ms = ADMIN_OPTIONAL_DIAL_MS;
+    for (size_t next = 0; next < json_array_size(groups); group_release(g)) {
+        if (next == 0 ||
+            kclient_now_ms() < limits->deadline_ms) // each batch that is in time earns the next its own
+            limits->deadline_ms = kclient_now_ms() + QUICK_LAG_MS;
+        struct group_batch batch = group_batch_next(g, groups, &next);
+        batch.patience = KCLIENT_BRIEF;
+        (void)groups_add_lag(&quick, batch);
+        missed += forget_failed_lags(batch);
+    }
     if (missed > 0)
-        (void)admin_refused(a, "the lag of %zu group%s is not shown; --lag waits for it", missed,
+        (void)admin_refused(g->a, "the lag of %zu group%s is not shown; --lag waits for it", missed,
                             missed == 1 ? "" : "s");
 }
 
@@ -327,13 +334,12 @@ int groups_list(struct group_client *g)
     int status = names_select(a, NAMES_GROUP, false, &names), lag_status = ADMIN_OK;
     if (status)
         return status;
-    status = group_list_all(g, &found);
+    status = admin_report(g->a, group_list_all(g, &found));
     if (args_flag(&a->args, "group"))
         keep_named(found, names);
     json_t *groups = json_incref(group_sorted(g, found, "group"));
-    size_t missed = 0;
     if (lag)
-        lag_status = add_lag(g, groups, KCLIENT_INSIST, &missed);
+        lag_status = add_lag(g, groups);
     else
         add_lag_if_quick(g, groups);
     const struct view view = {.empty = status ? NULL : "no groups",

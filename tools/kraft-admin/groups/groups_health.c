@@ -36,10 +36,10 @@ static int check_batch(struct group_client *g, struct group_batch batch, struct 
 {
     const struct offsets_query latest = {.into = "end_offset", .timestamp = OFFSET_LATEST};
     batch.patience = KCLIENT_BRIEF;
-    int rc = group_batch_try_commits(g, batch, COMMITS_PLAIN);
+    int rc = group_batch_try_commits(g, batch, COMMITS_PLAIN).err;
     for (size_t i = 0; rc == 0 && i < batch.count; i++)
         rc = fail_unless_denied(g->a, batch.at[i]->coordinator, batch.at[i]->error);
-    if (rc == 0 && group_list_offsets(g, group_batch_rows(g, batch), &latest) != ADMIN_OK)
+    if (rc == 0 && group_list_offsets(g, group_batch_rows(g, batch), &latest).failed)
         rc = ERR_STATE;
     for (size_t i = 0; rc == 0 && i < batch.count; i++)
         judge_commits(batch.at[i], found);
@@ -50,8 +50,8 @@ static int check_batch(struct group_client *g, struct group_batch batch, struct 
 static int list_groups(struct admin *a, json_t *groups)
 {
     const struct kp_list_groups_request all = {0};
-    for (const struct kclient_node_call *call = admin_ask_all(a, KP_API_LIST_GROUPS, &all); call;
-         call = call->next) {
+    for (const struct kclient_node_call *call = admin_ask_all(a, ADMIN_OPTIONAL, KP_API_LIST_GROUPS, &all);
+         call; call = call->next) {
         struct kp_list_groups_response r;
         int rc = admin_answer(a, call, &r);
         if (rc != 0 || (rc = fail_unless_denied(a, call->node, r.error_code)) != 0)
@@ -69,17 +69,14 @@ static int list_groups(struct admin *a, json_t *groups)
 
 int groups_check_health(struct admin *a, struct problems *found)
 {
-    struct group_client g = {.a = a, .coordinator = -1, .held = json_array()};
+    struct group_client g = {.a = a, .patience = ADMIN_OPTIONAL, .coordinator = -1, .held = json_array()};
     int64_t deadline_ms = kclient_now_ms() + a->timeout_ms;
     json_t *groups = json_array();
-    bool was_muted = a->muted;
-    a->muted = true;
     int rc = list_groups(a, groups);
     for (size_t next = 0; rc == 0 && next < json_array_size(groups);)
         rc = kclient_now_ms() < deadline_ms
                  ? check_batch(&g, group_batch_next(&g, groups, &next), found)
                  : err_set(&a->err, ERR_TOO_LARGE, "reading them all needs a longer --timeout");
-    a->muted = was_muted;
     json_decref(groups);
     group_close(&g);
     return rc;

@@ -199,29 +199,30 @@ static json_t *rows_behind(struct group_client *g, struct group_batch batch)
 // Adds "expired": the offsets that were deleted before the group had read them. An application may delete
 // what it has just committed, as Kafka Streams does, so only commits that are read after the starts prove
 // that. They replace `offsets`.
-static int add_expired(struct group_client *g, struct group_batch batch)
+static struct admin_result add_expired(struct group_client *g, struct group_batch batch,
+                                       struct admin_result *of_groups)
 {
     json_t *behind = rows_behind(g, batch), *row;
-    int status = group_list_offsets(
+    struct admin_result result = group_list_offsets(
         g, behind, &(struct offsets_query){.into = "start_offset", .timestamp = OFFSET_EARLIEST});
     for (size_t i = 0; (row = json_array_get(behind, i)); i++)
         count_expired(row, row);
     batch = group_batch_where(g, batch, has_expired);
-    group_batch_read_commits(g, batch, COMMITS_PLAIN);
+    (void)admin_result_add(of_groups, group_batch_read_commits(g, batch, COMMITS_PLAIN));
     for (size_t i = 0; i < batch.count; i++)
         for (size_t k = 0; (row = json_array_get(batch.at[i]->rows, k)); k++)
             if (field_number(row, "expired") > 0)
                 count_expired(row, group_find_row(batch.at[i]->offsets, field_text(row, "topic"),
                                                   field_number(row, "partition")));
-    return status;
+    return result;
 }
 
-static int find_existing(struct group_client *g, const json_t *rows, json_t **existing)
+static struct admin_result find_existing(struct group_client *g, const json_t *rows, json_t **existing)
 {
     json_t *topics = group_hold(g, json_object());
     for (size_t i = 0; i < json_array_size(rows); i++)
         (void)group_row(topics, field_text(json_array_get(rows, i), "topic"), 0);
-    return json_object_size(topics) > 0 ? group_partitions(g, topics, existing) : ADMIN_OK;
+    return json_object_size(topics) > 0 ? group_partitions(g, topics, existing) : ADMIN_SUCCESS;
 }
 
 // The partitions of the group's topics that have no commit. All groups share the rows of the table `missing`.
@@ -243,15 +244,16 @@ static json_t *list_uncommitted(const struct group_entry *e, const json_t *exist
 
 // Lists those of them that hold records. Where a group's consumers will start in them is their own choice, so
 // their lag is unknown.
-static int add_uncommitted(struct group_client *g, struct group_batch batch, const json_t *existing)
+static struct admin_result add_uncommitted(struct group_client *g, struct group_batch batch,
+                                           const json_t *existing)
 {
     json_t *missing = group_hold(g, json_object()), *lists = group_hold(g, json_array()), *row;
     for (size_t i = 0; i < batch.count; i++)
         json_array_append_new(lists, list_uncommitted(batch.at[i], existing, missing));
-    int status = group_list_offsets(
+    struct admin_result result = group_list_offsets(
         g, missing, &(struct offsets_query){.into = "start_offset", .timestamp = OFFSET_EARLIEST});
-    if (status == ADMIN_OK)
-        status = group_list_offsets(g, missing,
+    if (!result.failed)
+        result = group_list_offsets(g, missing,
                                     &(struct offsets_query){.into = "end_offset",
                                                             .rate_into = "written_per_hour",
                                                             .timestamp = OFFSET_LATEST});
@@ -265,7 +267,7 @@ static int add_uncommitted(struct group_client *g, struct group_batch batch, con
         }
         json_object_set_new(batch.at[i]->summary, "uncommitted", uncommitted);
     }
-    return status;
+    return result;
 }
 
 static void finish_row(json_t *row, const struct lag_sum *sum, bool share)
@@ -330,42 +332,46 @@ static void date_rebalances(const json_t *group)
 
 // This takes requests for each group, so a list spares them where nobody reads, and can do without the
 // answers.
-static int add_windows(struct group_client *g, const struct group_entry *e)
+static struct admin_result add_windows(struct group_client *g, struct group_entry *e)
 {
-    if (e->summary == e->described)
-        return share_group_add_windows(g, e->summary, e->rows);
-    if (strcmp(field_text(e->summary, "state"), "Empty") != 0)
-        (void)share_group_add_windows(g, e->summary, e->rows);
-    return ADMIN_OK;
+    bool is_needed = e->summary == e->described;
+    if (!is_needed && strcmp(field_text(e->summary, "state"), "Empty") == 0)
+        return ADMIN_SUCCESS;
+    struct admin_result result = share_group_add_windows(g, e->summary, e->rows);
+    if (is_needed)
+        e->status = admin_status_unreported(result);
+    return result;
 }
 
 // The searches for the lag in time read the logs, so they come last.
-static int ask_leaders(struct group_client *g, struct group_batch batch, json_t **existing)
+// Its result is that of all groups. The failures of single ones are added to `of_groups`.
+static struct admin_result ask_leaders(struct group_client *g, struct group_batch batch, json_t **existing,
+                                       struct admin_result *of_groups)
 {
     json_t *rows = group_batch_rows(g, batch);
-    int status = find_existing(g, rows, existing);
-    if (status == ADMIN_OK)
-        status = group_list_offsets(g, rows,
+    struct admin_result result = find_existing(g, rows, existing);
+    if (!result.failed)
+        result = group_list_offsets(g, rows,
                                     &(struct offsets_query){.into = "end_offset",
                                                             .rate_into = "written_per_hour",
                                                             .timestamp = OFFSET_LATEST});
-    if (status == ADMIN_OK)
-        status = add_uncommitted(g, batch, *existing);
-    if (status == ADMIN_OK) // a share group goes on at the log's start
-        status = add_expired(g, group_batch_where(g, batch, group_has_commits));
-    if (status == ADMIN_OK)
-        status = group_list_offsets(g, rows_behind(g, batch),
+    if (!result.failed)
+        result = add_uncommitted(g, batch, *existing);
+    if (!result.failed) // a share group goes on at the log's start
+        result = add_expired(g, group_batch_where(g, batch, group_has_commits), of_groups);
+    if (!result.failed)
+        result = group_list_offsets(g, rows_behind(g, batch),
                                     &(struct offsets_query){.into = "next_timestamp",
                                                             .wait_into = "waited_ms",
                                                             .from = "committed_offset"});
-    return status;
+    return result;
 }
 
-void groups_add_lag(struct group_client *g, struct group_batch batch)
+struct admin_result groups_add_lag(struct group_client *g, struct group_batch batch)
 {
-    groups_lookup_members(g, batch);
-    groups_read_offsets(g, batch, COMMITS_WITH_RATES);
-    group_batch_add_rebalances(g, group_batch_where(g, batch, NULL));
+    struct admin_result all = groups_lookup_members(g, batch);
+    (void)admin_result_add(&all, groups_read_offsets(g, batch, COMMITS_WITH_RATES));
+    (void)admin_result_add(&all, group_batch_add_rebalances(g, group_batch_where(g, batch, NULL)));
     batch = group_batch_where(g, batch, NULL);
     for (size_t i = 0; i < batch.count; i++) {
         struct group_entry *e = batch.at[i];
@@ -374,7 +380,9 @@ void groups_add_lag(struct group_client *g, struct group_batch batch)
         e->rows = group_sorted(g, e->offsets, "topic");
     }
     json_t *existing = NULL;
-    int status = ask_leaders(g, batch, &existing);
+    struct admin_result result = ask_leaders(g, batch, &existing, &all);
+    int status = admin_status_unreported(result);
+    (void)admin_result_add(&all, result);
     for (size_t i = 0; i < batch.count; i++) {
         struct group_entry *e = batch.at[i];
         sum_commits(e->summary, e->rows);
@@ -382,7 +390,7 @@ void groups_add_lag(struct group_client *g, struct group_batch batch)
         e->status = status == ADMIN_OK ? e->status : status;
         g->id = e->id;
         if (e->status == ADMIN_OK && e->share)
-            e->status = add_windows(g, e);
+            (void)admin_result_add(&all, add_windows(g, e));
         judge(e, existing);
         count_members(e);
         date_rebalances(e->summary);
@@ -391,13 +399,14 @@ void groups_add_lag(struct group_client *g, struct group_batch batch)
     for (size_t i = 0; i < batch.count; i++) // only now, since the groups share these rows
         for (size_t k = 0; (row = field_at(batch.at[i]->summary, "uncommitted", k)); k++)
             json_object_del(row, "written_per_hour");
+    return all;
 }
 
 // A refusal is left to the change itself, which names the right that it needs.
 int groups_warn_if_in_use(struct group_client *g, const json_t *changed)
 {
     struct group_batch one = group_batch_of_one(g);
-    (void)group_batch_try_commits(g, one, COMMITS_WITH_AGES);
+    (void)admin_report(g->a, group_batch_try_commits(g, one, COMMITS_WITH_AGES));
     groups_warn_of_use(g, one.at[0], changed);
     return group_batch_end_one(g, one);
 }

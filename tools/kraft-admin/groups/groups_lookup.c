@@ -120,30 +120,36 @@ static bool is_unknown(const struct group_entry *e)
     return e->described == NULL;
 }
 
-static void lookup_kind(struct group_client *g, struct group_batch batch, const struct group_kind *kind)
+static struct admin_result lookup_kind(struct group_client *g, struct group_batch batch,
+                                       const struct group_kind *kind)
 {
     struct group_batch found = group_batch_where(g, batch, is_unknown);
-    group_batch_call(g, found, &kind->api);
+    struct admin_result all = group_batch_call(g, found, &kind->api);
     size_t count = 0;
     for (size_t i = 0; i < found.count; i++)
         if (found.at[i]->status == ADMIN_OK && is_of_kind(g, found.at[i], kind))
             found.at[count++] = found.at[i];
     found.count = count;
-    group_batch_check(g, found);
+    (void)admin_result_add(&all, group_batch_check(g, found));
     found = group_batch_where(g, found, NULL);
-    int status =
-        kind->api.key == KP_API_STREAMS_GROUP_DESCRIBE ? streams_groups_add_partitions(g, found) : ADMIN_OK;
+    struct admin_result result = kind->api.key == KP_API_STREAMS_GROUP_DESCRIBE
+                                     ? streams_groups_add_partitions(g, found)
+                                     : ADMIN_SUCCESS;
     for (size_t i = 0; i < found.count; i++) {
-        found.at[i]->status = status;
+        found.at[i]->status = admin_status_unreported(result);
         found.at[i]->share = kind->api.key == KP_API_SHARE_GROUP_DESCRIBE;
         found.at[i]->described = group_of(g, found.at[i], kind->type);
     }
+    (void)admin_result_add(&all, result);
+    return all;
 }
 
-void groups_lookup(struct group_client *g, struct group_batch batch)
+struct admin_result groups_lookup(struct group_client *g, struct group_batch batch)
 {
+    struct admin_result all = ADMIN_SUCCESS;
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
-        lookup_kind(g, batch, &kinds[i]);
+        (void)admin_result_add(&all, lookup_kind(g, batch, &kinds[i]));
+    return all;
 }
 
 static bool may_have_members(const struct group_entry *e)
@@ -151,18 +157,19 @@ static bool may_have_members(const struct group_entry *e)
     return strcmp(field_text(e->summary, "state"), "Empty") != 0;
 }
 
-void groups_lookup_members(struct group_client *g, struct group_batch batch)
+struct admin_result groups_lookup_members(struct group_client *g, struct group_batch batch)
 {
-    groups_lookup(g, group_batch_where(g, batch, may_have_members));
+    return groups_lookup(g, group_batch_where(g, batch, may_have_members));
 }
 
-int group_lookup(struct group_client *g, json_t **out)
+struct admin_result group_lookup(struct group_client *g, json_t **out)
 {
     struct group_batch one = group_batch_of_one(g);
-    groups_lookup(g, one);
+    struct admin_result result = groups_lookup(g, one);
     *out = one.at[0]->described;
     g->share = one.at[0]->share;
-    return group_batch_end_one(g, one);
+    (void)group_batch_end_one(g, one);
+    return result;
 }
 
 static bool is_share_group(const struct group_entry *e)
@@ -175,8 +182,11 @@ bool group_has_commits(const struct group_entry *e)
     return !e->share;
 }
 
-void groups_read_offsets(struct group_client *g, struct group_batch batch, enum commit_detail detail)
+struct admin_result groups_read_offsets(struct group_client *g, struct group_batch batch,
+                                        enum commit_detail detail)
 {
-    group_batch_read_commits(g, group_batch_where(g, batch, group_has_commits), detail);
-    share_groups_read_offsets(g, group_batch_where(g, batch, is_share_group));
+    struct admin_result all =
+        group_batch_read_commits(g, group_batch_where(g, batch, group_has_commits), detail);
+    (void)admin_result_add(&all, share_groups_read_offsets(g, group_batch_where(g, batch, is_share_group)));
+    return all;
 }

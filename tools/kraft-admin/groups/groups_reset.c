@@ -175,7 +175,7 @@ static int select_from_file(struct reset *r)
 {
     json_t *existing;
     int status = read_file(r);
-    if (status || (status = group_partitions(r->g, r->plan, &existing)))
+    if (status || (status = admin_report(r->g->a, group_partitions(r->g, r->plan, &existing))))
         return status;
     for (void *it = json_object_iter(r->plan); it; it = json_object_iter_next(r->plan, it))
         if (!json_object_get(existing, json_object_iter_key(it)))
@@ -249,7 +249,7 @@ static int select_all_topics(struct reset *r)
 {
     struct group_client *g = r->g;
     json_t *existing, *repartitions = NULL, *row;
-    int status = group_partitions(g, r->committed, &existing);
+    int status = admin_report(g->a, group_partitions(g, r->committed, &existing));
     if (status || (!g->share && (status = streams_group_repartition_topics(g, &repartitions))))
         return status;
     const json_t *rows = group_sorted(g, r->committed, "topic");
@@ -318,9 +318,10 @@ static int find_record_epochs(const struct reset *r)
         if (d.offset < field_number(row, "end_offset"))
             json_array_append(rows, row);
     }
-    return group_list_offsets(
-        r->g, rows,
-        &(struct offsets_query){.into = "record_time", .epoch_into = "record_epoch", .from = "search_from"});
+    return admin_report(r->g->a, group_list_offsets(r->g, rows,
+                                                    &(struct offsets_query){.into = "record_time",
+                                                                            .epoch_into = "record_epoch",
+                                                                            .from = "search_from"}));
 }
 
 static int plan(struct reset *r)
@@ -337,7 +338,7 @@ static int plan(struct reset *r)
         {.into = "new_offset", .timestamp = r->number, .required = true}};
     bool by_time = r->kind == TO_DATETIME || r->kind == BY_DURATION;
     for (int i = 0; status == ADMIN_OK && i < 2 + by_time; i++)
-        status = group_list_offsets(g, r->plan, &queries[i]);
+        status = admin_report(g->a, group_list_offsets(g, r->plan, &queries[i]));
     if (status == ADMIN_OK && !g->share)
         status = find_record_epochs(r);
     for (void *it = json_object_iter(r->plan); it && status == ADMIN_OK;
@@ -393,7 +394,7 @@ static int inspect_group(struct reset *r, bool dry_run)
     struct group_client *g = r->g;
     json_t *group;
     bool share = g->share;
-    int status = group_lookup(g, &group);
+    int status = admin_report(g->a, group_lookup(g, &group));
     g->share = share;
     r->is_new = !group;
     if (status == ADMIN_OK && dry_run && field_at(group, "members", 0))
@@ -444,7 +445,8 @@ int groups_reset_offsets(struct group_client *g)
         status = share_group_reset(g, r.plan);
     } else if (!dry_run) {
         json_t *q = json_pack("{s:s, s:O}", "groupId", g->id, "topics", group_topics(g, r.plan)), *response;
-        if ((status = group_call(g, KP_API_OFFSET_COMMIT, OFFSET_COMMIT_VERSION, q, &response)))
+        if ((status = admin_report(g->a,
+                                   group_call(g, KP_API_OFFSET_COMMIT, OFFSET_COMMIT_VERSION, q, &response))))
             return status;
         if (group_error(response) == KE_UNKNOWN_MEMBER_ID)
             return admin_refused(g->a, "group %s has members; stop its consumers first. Nothing was changed",

@@ -9,8 +9,9 @@
 
 int share_group_describe(struct group_client *g, json_t **response)
 {
-    int status = group_call_if_served(g, KP_API_SHARE_GROUP_DESCRIBE, SHARE_GROUP_DESCRIBE_VERSION,
-                                      json_pack("{s:[s]}", "groupIds", g->id), response);
+    int status =
+        admin_report(g->a, group_call_if_served(g, KP_API_SHARE_GROUP_DESCRIBE, SHARE_GROUP_DESCRIBE_VERSION,
+                                                json_pack("{s:[s]}", "groupIds", g->id), response));
     int error = group_error(*response);
     g->share = *response && (error == KE_NONE || error == KE_TOPIC_AUTHORIZATION_FAILED);
     return status;
@@ -45,12 +46,12 @@ static const void *ask_offsets(struct slice *ids, int32_t count, struct arena *a
     return arena_dup(arena, &q, sizeof q);
 }
 
-void share_groups_read_offsets(struct group_client *g, struct group_batch batch)
+struct admin_result share_groups_read_offsets(struct group_client *g, struct group_batch batch)
 {
     static const struct group_api api = {KP_API_DESCRIBE_SHARE_GROUP_OFFSETS, DESCRIBE_OFFSETS_VERSION,
                                          "groups", ask_offsets, false};
     json_t *topic, *p;
-    group_batch_call(g, batch, &api);
+    struct admin_result all = group_batch_call(g, batch, &api);
     for (size_t n = 0; n < batch.count; n++) {
         struct group_entry *e = batch.at[n];
         e->offsets = group_hold(g, json_object());
@@ -60,13 +61,14 @@ void share_groups_read_offsets(struct group_client *g, struct group_batch batch)
         if (e->error == KE_GROUP_ID_NOT_FOUND)
             e->error = KE_NONE;
     }
-    group_batch_check(g, batch);
+    (void)admin_result_add(&all, group_batch_check(g, batch));
+    return all;
 }
 
 int share_group_offsets(struct group_client *g, json_t **out)
 {
     struct group_batch one = group_batch_of_one(g);
-    share_groups_read_offsets(g, one);
+    (void)admin_report(g->a, share_groups_read_offsets(g, one));
     *out = one.at[0]->offsets;
     return group_batch_end_one(g, one);
 }
@@ -89,7 +91,7 @@ static json_t *request_for(struct group_client *g, json_t *table)
 static int change_offsets(struct group_client *g, int api_key, json_t *table, json_t **response)
 {
     json_t *topic;
-    int status = group_call(g, api_key, 0, request_for(g, table), response);
+    int status = admin_report(g->a, group_call(g, api_key, 0, request_for(g, table), response));
     if (status)
         return status;
     if (group_error(*response) == KE_NON_EMPTY_GROUP)
@@ -136,10 +138,11 @@ int share_group_remove_members(struct group_client *g, json_t *members, json_t *
     json_t *m, *r;
     int status = ADMIN_OK;
     for (size_t i = 0; status == ADMIN_OK && (m = json_array_get(members, i)); i++) {
-        status = group_call(g, KP_API_SHARE_GROUP_HEARTBEAT, SHARE_GROUP_HEARTBEAT_VERSION,
-                            json_pack("{s:s, s:s, s:i}", "groupId", g->id, "memberId",
-                                      field_text(m, "memberId"), "memberEpoch", SHARE_EPOCH_LEAVE),
-                            &r);
+        status = admin_report(
+            g->a, group_call(g, KP_API_SHARE_GROUP_HEARTBEAT, SHARE_GROUP_HEARTBEAT_VERSION,
+                             json_pack("{s:s, s:s, s:i}", "groupId", g->id, "memberId",
+                                       field_text(m, "memberId"), "memberEpoch", SHARE_EPOCH_LEAVE),
+                             &r));
         json_object_set_new(m, "errorCode", json_integer(group_error(r)));
     }
     *response = group_hold(g, json_pack("{s:O}", "members", members));
@@ -193,7 +196,7 @@ static void take_windows(json_t *r, json_t *rows, const json_t *group)
             add_window(row, window, group);
 }
 
-int share_group_add_windows(struct group_client *g, const json_t *group, json_t *rows)
+struct admin_result share_group_add_windows(struct group_client *g, const json_t *group, json_t *rows)
 {
     json_t *table = group_hold(g, json_object()), *leaders, *row;
     json_t *unknown =
@@ -204,11 +207,11 @@ int share_group_add_windows(struct group_client *g, const json_t *group, json_t 
         json_object_update_missing(row, unknown);
         group_put_row(table, row);
     }
-    int status = group_partitions(g, table, &leaders);
-    if (status)
-        return status;
+    struct admin_result result = group_partitions(g, table, &leaders);
+    if (result.failed)
+        return result;
     json_t *by_leader = group_by_leader(g, table, leaders);
-    struct kclient_calls calls = {.arena = &g->a->arena};
+    struct kclient_calls calls = {.arena = &g->a->arena, .limits = g->patience.limits};
     const void *q =
         group_request(g, KP_API_DESCRIBE_SHARE_WINDOWS, 0, json_pack("{s:s}", "groupId", g->id), calls.arena);
     for (void *it = json_object_iter(by_leader); it; it = json_object_iter_next(by_leader, it)) {
@@ -219,5 +222,5 @@ int share_group_add_windows(struct group_client *g, const json_t *group, json_t 
     for (const struct kclient_node_call *call = kclient_calls_run(g->a->client, &calls); call;
          call = call->next)
         take_windows(group_response(g, call), call->data, group);
-    return ADMIN_OK;
+    return ADMIN_SUCCESS;
 }

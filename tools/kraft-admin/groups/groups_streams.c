@@ -5,8 +5,9 @@
 
 int streams_group_describe(struct group_client *g, json_t **response)
 {
-    return group_call_if_served(g, KP_API_STREAMS_GROUP_DESCRIBE, STREAMS_GROUP_DESCRIBE_VERSION,
-                                json_pack("{s:[s]}", "groupIds", g->id), response);
+    return admin_report(g->a,
+                        group_call_if_served(g, KP_API_STREAMS_GROUP_DESCRIBE, STREAMS_GROUP_DESCRIBE_VERSION,
+                                             json_pack("{s:[s]}", "groupIds", g->id), response));
 }
 
 // The names of the topics that each subtopology reads, by its id. Each also gets a row in `topics`.
@@ -38,7 +39,7 @@ int streams_group_repartition_topics(struct group_client *g, json_t **out)
     for (size_t i = 0; (s = field_at(topology, "subtopologies", i)); i++)
         for (size_t k = 0; (topic = field_at(s, "repartitionSourceTopics", k)); k++)
             json_object_set_new(*out, field_text(topic, "name"), json_true());
-    return group_check(g, response);
+    return admin_report(g->a, group_check(g, response));
 }
 
 // A subtopology has as many tasks as its largest topic has partitions, so a task may lack one of a smaller
@@ -64,7 +65,7 @@ static json_t *partitions_of(const json_t *assignment, const json_t *inputs, jso
     return topics;
 }
 
-int streams_groups_add_partitions(struct group_client *g, struct group_batch described)
+struct admin_result streams_groups_add_partitions(struct group_client *g, struct group_batch described)
 {
     json_t *topics = group_hold(g, json_object());
     json_t *inputs = group_hold(g, json_array());
@@ -72,15 +73,16 @@ int streams_groups_add_partitions(struct group_client *g, struct group_batch des
     for (size_t i = 0; i < described.count; i++)
         json_array_append(inputs,
                           list_inputs(g, json_object_get(described.at[i]->answer, "topology"), topics));
-    int status = json_object_size(topics) > 0 ? group_partitions(g, topics, &existing) : ADMIN_OK;
+    struct admin_result result =
+        json_object_size(topics) > 0 ? group_partitions(g, topics, &existing) : ADMIN_SUCCESS;
     const json_t *member;
-    for (size_t i = 0; status == ADMIN_OK && i < described.count; i++)
+    for (size_t i = 0; !result.failed && i < described.count; i++)
         for (size_t k = 0; (member = field_at(described.at[i]->answer, "members", k)); k++) {
             json_t *assignment = json_object_get(member, "assignment");
             json_object_set_new(assignment, "topicPartitions",
                                 partitions_of(assignment, json_array_get(inputs, i), existing));
         }
-    return status;
+    return result;
 }
 
 // Names tasks as Kafka Streams does in its logs and state directories.

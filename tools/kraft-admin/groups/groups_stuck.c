@@ -62,14 +62,13 @@ static void keep_blocked(struct group_client *g, json_t *table)
 // Adds the "transaction" to those. This takes further rights, so it may fail, and does so silently.
 static void find_transactions(struct admin *a, json_t *table)
 {
-    struct group_client g = {.a = a, .transactional = true, .coordinator = -1, .held = json_array()};
-    a->muted = true;
+    struct group_client g = {
+        .a = a, .patience = ADMIN_OPTIONAL, .transactional = true, .coordinator = -1, .held = json_array()};
     keep_blocked(&g, table);
     json_t *open = txn_open_in(&g, table), *txn;
     for (size_t i = 0; (txn = json_array_get(open, i)); i++)
         if (field_number(txn, "first_offset") == field_number(txn, "stable"))
             json_object_set(same_partition(table, txn), "transaction", txn);
-    a->muted = false;
     group_close(&g);
 }
 

@@ -44,25 +44,29 @@ static const void *ask_states(struct slice *ids, int32_t count, struct arena *ar
     return arena_dup(arena, &q, sizeof q);
 }
 
-json_t *txn_lookup_all(struct group_client *g, const json_t *ids)
+struct admin_result txn_lookup_all(struct group_client *g, const json_t *ids, json_t **out)
 {
     static const struct group_api api = {KP_API_DESCRIBE_TRANSACTIONS, 0, "transactionStates", ask_states,
                                          false};
-    json_t *found = group_hold(g, json_object());
+    struct admin_result all = ADMIN_SUCCESS;
+    json_t *found = *out = group_hold(g, json_object());
     for (size_t next = 0; next < json_array_size(ids);) {
         struct group_batch batch = group_batch_next(g, ids, &next);
-        group_batch_call(g, batch, &api);
+        (void)admin_result_add(&all, group_batch_call(g, batch, &api));
         for (size_t i = 0; i < batch.count; i++) {
             struct group_entry *e = batch.at[i];
-            if (e->status == ADMIN_OK && e->error != KE_NONE && e->error != KE_TRANSACTIONAL_ID_NOT_FOUND)
-                e->status = admin_refusal(g->a, slice_str(e->id), e->error, SLICE_NULL);
+            if (e->status == ADMIN_OK && e->error != KE_NONE && e->error != KE_TRANSACTIONAL_ID_NOT_FOUND) {
+                (void)admin_result_add(
+                    &all, admin_failure_of_refusal(g->a, slice_str(e->id), e->error, SLICE_NULL));
+                e->status = admin_status_unreported(all);
+            }
             if (e->status != ADMIN_OK)
                 json_object_set_new(found, e->id, json_integer(e->status));
             else if (e->error == KE_NONE)
                 json_object_set(found, e->id, document_of(g, e->id, e->coordinator, e->answer));
         }
     }
-    return found;
+    return all;
 }
 
 int txn_lookup(struct group_client *g, const char *id, json_t **txn)
@@ -71,9 +75,10 @@ int txn_lookup(struct group_client *g, const char *id, json_t **txn)
     *txn = NULL;
     g->id = id;
     g->coordinator = -1;
-    int status =
-        group_call(g, KP_API_DESCRIBE_TRANSACTIONS, 0, json_pack("{s:[s]}", "transactionalIds", id), &r);
-    if (status || group_error(r) == KE_TRANSACTIONAL_ID_NOT_FOUND || (status = group_check(g, r)))
+    int status = admin_report(g->a, group_call(g, KP_API_DESCRIBE_TRANSACTIONS, 0,
+                                               json_pack("{s:[s]}", "transactionalIds", id), &r));
+    if (status || group_error(r) == KE_TRANSACTIONAL_ID_NOT_FOUND ||
+        (status = admin_report(g->a, group_check(g, r))))
         return status;
     const json_t *t = field_at(r, "transactionStates", 0);
     *txn = document_of(g, id, g->coordinator, t);
@@ -91,12 +96,12 @@ static void take_listed(node_id broker, const json_t *r, json_t *found)
                                       field_number(t, "producerId"), "coordinator", broker));
 }
 
-int txn_find_all(struct group_client *g, json_t **found)
+struct admin_result txn_find_all(struct group_client *g, json_t **found)
 {
     *found = NULL;
     int rc = kclient_refresh(g->a->client, &g->a->err);
     if (rc)
-        return admin_failed(g->a, rc);
+        return admin_failure_of_call(g->a, rc);
     json_t *q = json_pack("{s:[s*]}", "stateFilters", args_value(&g->a->args, "state"));
     return group_list_cluster(g, KP_API_LIST_TRANSACTIONS, 0, q, take_listed, found);
 }
@@ -113,7 +118,7 @@ static int list(struct group_client *g)
             g->a,
             "--state must be Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit or CompleteAbort");
     json_t *found;
-    int status = txn_find_all(g, &found);
+    int status = admin_report(g->a, txn_find_all(g, &found));
     const struct view view = {.empty = status ? NULL : "no transactional ids",
                               .columns = {{"TRANSACTIONAL ID", "{transactional_id}"},
                                           {"STATE", "{state}"},
@@ -161,9 +166,10 @@ static int abort_open(struct group_client *g)
         return admin_print(g->a, impact_report_attach(g->a, shown), &preview);
     }
     // The next producer sets its own timeout, and no broker's limit refuses this one.
-    status = group_call(g, KP_API_INIT_PRODUCER_ID, INIT_PRODUCER_ID_VERSION,
-                        json_pack("{s:s, s:i}", "transactionalId", g->id, "transactionTimeoutMs", 1), &r);
-    if (status || (status = group_check(g, r)))
+    status = admin_report(
+        g->a, group_call(g, KP_API_INIT_PRODUCER_ID, INIT_PRODUCER_ID_VERSION,
+                         json_pack("{s:s, s:i}", "transactionalId", g->id, "transactionTimeoutMs", 1), &r));
+    if (status || (status = admin_report(g->a, group_check(g, r))))
         return status;
     return admin_print(g->a, json_pack("{s:s}", "transactional_id", g->id), &view);
 }
@@ -199,7 +205,8 @@ static int commit_open(struct group_client *g)
         json_t *q = json_pack("{s:s, s:I, s:I, s:b}", "transactionalId", g->id, "producerId",
                               field_number(txn, "producer_id"), "producerEpoch",
                               field_number(txn, "producer_epoch"), "committed", true);
-        if ((status = group_call(g, KP_API_END_TXN, END_TXN_VERSION, q, &r)) || (status = group_check(g, r)))
+        if ((status = admin_report(g->a, group_call(g, KP_API_END_TXN, END_TXN_VERSION, q, &r))) ||
+            (status = admin_report(g->a, group_check(g, r))))
             return status;
     }
     status = admin_print(
@@ -214,7 +221,7 @@ static int commit_open(struct group_client *g)
 static int run(struct admin *a, int (*command)(struct group_client *g))
 {
     struct group_client g;
-    int status = group_open(&g, a);
+    int status = admin_report(a, group_open(&g, a));
     g.transactional = true;
     if (status == ADMIN_OK)
         status = command(&g);

@@ -6,11 +6,11 @@
 #include "tools/kraft-admin/session/group_client.h"
 
 // All transactional ids that pass the command's filters, as an object of rows. Begins with group_release.
-int txn_find_all(struct group_client *g, json_t **found);
+struct admin_result txn_find_all(struct group_client *g, json_t **found);
 // The document of `txn describe`; NULL if the id is unknown.
 int txn_lookup(struct group_client *g, const char *id, json_t **txn);
 // The same for an array of ids, in an object. One that fails has its exit status there, as a number.
-json_t *txn_lookup_all(struct group_client *g, const json_t *ids);
+struct admin_result txn_lookup_all(struct group_client *g, const json_t *ids, json_t **out);
 void txn_set_age(json_t *row, int64_t since); // sets "open_ms" and "open_for"; to null if `since` is negative
 
 // The rows of `txn blockers` for a table of partitions, as far as they can be found. May call group_release.

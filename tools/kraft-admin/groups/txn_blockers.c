@@ -30,7 +30,7 @@ static int call_leader(struct group_client *g, const json_t *row, int api, int v
 {
     int rc = group_call_node(g, (node_id)field_number(row, "leader"), api, version, request, r);
     g->id = partition_name(g, row);
-    return rc ? admin_failed(g->a, rc) : group_check(g, *r);
+    return rc ? admin_failed(g->a, rc) : admin_report(g->a, group_check(g, *r));
 }
 
 // Appends a row for each open transaction of the partition, oldest first.
@@ -85,7 +85,7 @@ static void take_producers(const struct kclient_part *part, const void *response
 }
 
 // For an array of partitions. Each gets the "leader" that has answered.
-static int add_open_of_all(struct group_client *g, const json_t *partitions, json_t *rows)
+static struct admin_result add_open_of_all(struct group_client *g, const json_t *partitions, json_t *rows)
 {
     static const struct kclient_question question = {.route = KCLIENT_TO_LEADER,
                                                      .api_key = KP_API_DESCRIBE_PRODUCERS,
@@ -103,21 +103,22 @@ static int add_open_of_all(struct group_client *g, const json_t *partitions, jso
                                          .data = group_hold(g, json_object())};
     }
     int rc = kclient_ask(g->a->client, &question, items, count, group_retries(g, KCLIENT_BRIEF), &g->a->err);
-    int status = rc ? admin_failed(g->a, rc) : ADMIN_OK;
+    struct admin_result result = rc ? admin_failure_of_call(g->a, rc) : ADMIN_SUCCESS;
     for (size_t i = 0; i < count; i++) {
         json_t *p = json_array_get(partitions, i);
         if (items[i].error == KE_NONE) {
             json_object_set_new(p, "leader", json_integer(items[i].node));
             add_rows(p, items[i].data, rows);
         } else if (items[i].err == 0) {
-            status = admin_refusal(g->a, slice_str(partition_name(g, p)), items[i].error,
-                                   slice_str(field_text(items[i].data, "errorMessage")));
+            (void)admin_result_add(
+                &result, admin_failure_of_refusal(g->a, slice_str(partition_name(g, p)), items[i].error,
+                                                  slice_str(field_text(items[i].data, "errorMessage"))));
         }
     }
-    return status;
+    return result;
 }
 
-static int add_open(struct group_client *g, json_t *partition, json_t *rows)
+static struct admin_result add_open(struct group_client *g, json_t *partition, json_t *rows)
 {
     return add_open_of_all(g, group_hold(g, json_pack("[O]", partition)), rows);
 }
@@ -127,14 +128,15 @@ static int find_open(struct group_client *g, json_t *rows)
 {
     json_t *table = NULL, *leaders, *p;
     int status = args_flag(&g->a->args, "topic") ? group_select(g, &table) : ADMIN_OK;
-    if (status || (status = group_partitions(g, table, &leaders)))
+    if (status || (status = admin_report(g->a, group_partitions(g, table, &leaders))))
         return status;
     table = table ? table : leaders;
     json_object_update_existing(table, leaders);
     const struct offsets_query end = {.into = "high_watermark", .timestamp = OFFSET_LATEST};
     const struct offsets_query stable = {
         .into = "last_stable_offset", .timestamp = OFFSET_LATEST, .committed = true};
-    if ((status = group_list_offsets(g, table, &end)) || (status = group_list_offsets(g, table, &stable)))
+    if ((status = admin_report(g->a, group_list_offsets(g, table, &end))) ||
+        (status = admin_report(g->a, group_list_offsets(g, table, &stable))))
         return status;
     json_t *sorted = group_sorted(g, table, "topic"), *unstable = group_hold(g, json_array());
     for (size_t i = 0; (p = json_array_get(sorted, i)); i++) {
@@ -144,7 +146,7 @@ static int find_open(struct group_client *g, json_t *rows)
         else if (field_number(p, stable.into) < field_number(p, end.into))
             json_array_append(unstable, p);
     }
-    int asked = add_open_of_all(g, unstable, rows);
+    int asked = admin_report(g->a, add_open_of_all(g, unstable, rows));
     return asked ? asked : status;
 }
 
@@ -160,36 +162,37 @@ static bool includes(const json_t *txn, const json_t *row)
 }
 
 // Without a coordinator, the age comes from the timestamp of the transaction's first record.
-static int confirm_hanging(struct group_client *g, json_t *row)
+static struct admin_result confirm_hanging(struct group_client *g, json_t *row)
 {
     json_t *open = group_hold(g, json_array()), *again;
-    int status = add_open(g, row, open);
-    for (size_t i = 0; status == ADMIN_OK && (again = json_array_get(open, i)); i++) {
+    struct admin_result result = add_open(g, row, open);
+    for (size_t i = 0; !result.failed && (again = json_array_get(open, i)); i++) {
         if (field_number(again, "first_offset") != field_number(row, "first_offset"))
             continue;
         json_t *table = group_hold(g, json_object());
         json_t *probe = group_row(table, field_text(row, "topic"), field_number(row, "partition"));
         json_object_update(probe, row);
-        status =
+        result =
             group_list_offsets(g, table, &(struct offsets_query){.into = "since", .from = "first_offset"});
         txn_set_age(row, field_number(probe, field_number(probe, "since") >= 0 ? "since" : "last_timestamp"));
         json_object_set_new(row, "state", json_string(HANGING));
     }
-    return status;
+    return result;
 }
 
 // Adds the transactional id, the state and the age. A transaction that has ended meanwhile gets no state.
-static int explain(struct group_client *g, const char *id, const json_t *txns, json_t *row)
+static struct admin_result explain(struct group_client *g, const char *id, const json_t *txns, json_t *row)
 {
     const json_t *txn = id ? json_object_get(txns, id) : NULL;
-    int status = (int)json_integer_value(txn);
     json_object_set_new(row, "transactional_id", admin_text(slice_str(id)));
-    if (status || !includes(txn, row))
-        return status ? status : confirm_hanging(g, row);
+    if (json_is_integer(txn)) // its lookup has failed
+        return ADMIN_SUCCESS;
+    if (!includes(txn, row))
+        return confirm_hanging(g, row);
     static const char *const copied[] = {"state", "open_ms", "open_for"};
     for (size_t i = 0; i < sizeof copied / sizeof *copied; i++)
         json_object_set(row, copied[i], json_object_get(txn, copied[i]));
-    return ADMIN_OK;
+    return ADMIN_SUCCESS;
 }
 
 static const char *producer_key(struct group_client *g, const json_t *row)
@@ -198,11 +201,11 @@ static const char *producer_key(struct group_client *g, const json_t *row)
 }
 
 // Takes over `open`.
-static int explain_all(struct group_client *g, json_t *open, json_t **blockers)
+static struct admin_result explain_all(struct group_client *g, json_t *open, json_t **blockers)
 {
-    json_t *ids = NULL, *row;
-    int status = ADMIN_OK;
-    int listed = json_array_size(open) > 0 ? txn_find_all(g, &ids) : ADMIN_OK;
+    json_t *ids = NULL, *txns, *row;
+    struct admin_result result = json_array_size(open) > 0 ? txn_find_all(g, &ids) : ADMIN_SUCCESS;
+    bool listed = !result.failed;
     (void)group_hold(g, open);
     json_t *by_producer = group_hold(g, json_object());
     for (void *it = json_object_iter(ids); it; it = json_object_iter_next(ids, it))
@@ -214,27 +217,26 @@ static int explain_all(struct group_client *g, json_t *open, json_t **blockers)
         if (id)
             json_object_set(wanted, json_string_value(id), id);
     }
-    const json_t *txns = txn_lookup_all(g, group_sorted(g, wanted, ""));
+    (void)admin_result_add(&result, txn_lookup_all(g, group_sorted(g, wanted, ""), &txns));
     *blockers = group_hold(g, json_array());
     for (size_t i = 0; (row = json_array_get(open, i)); i++) {
         const char *id = json_string_value(json_object_get(by_producer, producer_key(g, row)));
-        int one = id || listed == ADMIN_OK ? explain(g, id, txns, row) : listed;
-        if (one) {
-            status = one;
+        bool is_known = (id || listed) && admin_result_add(&result, explain(g, id, txns, row));
+        if (!is_known || (id && json_is_integer(json_object_get(txns, id)))) {
             json_object_update_new(row, json_pack("{s:s, s:s?}", "state", "Unknown", "transactional_id", id));
             txn_set_age(row, field_number(row, "last_timestamp"));
         }
         if (json_object_get(row, "state"))
             json_array_append(*blockers, row);
     }
-    return status;
+    return result;
 }
 
 static int find_blockers(struct group_client *g, json_t **blockers)
 {
     json_t *open = json_array();
     int status = find_open(g, open);
-    int explained = explain_all(g, open, blockers);
+    int explained = admin_report(g->a, explain_all(g, open, blockers));
     return explained ? explained : status;
 }
 
@@ -285,7 +287,7 @@ static struct impact_partition find_span(struct group_client *g, json_t *partiti
 {
     json_t *open = group_hold(g, json_array()), *row;
     struct impact_partition span = impact_partition(0, 0);
-    if (field_number(partition, "high_watermark") < 0 || add_open(g, partition, open) != ADMIN_OK)
+    if (field_number(partition, "high_watermark") < 0 || add_open(g, partition, open).failed)
         return span;
     for (size_t i = 0; (row = json_array_get(open, i)); i++)
         if (field_number(row, "producer_id") == producer)
@@ -301,7 +303,7 @@ static json_t *find_ends(struct group_client *g, const json_t *txn)
     for (size_t i = 0; (topic = field_at(txn, "topics", i)); i++)
         for (size_t k = 0; (index = field_at(topic, "partitions", k)); k++)
             (void)group_row(table, field_text(topic, "topic"), json_integer_value(index));
-    if (json_object_size(table) > 0 && group_partitions(g, table, &leaders) == ADMIN_OK) {
+    if (json_object_size(table) > 0 && !group_partitions(g, table, &leaders).failed) {
         json_object_update_existing(table, leaders);
         (void)group_list_offsets(
             g, table, &(struct offsets_query){.into = "high_watermark", .timestamp = OFFSET_LATEST});
@@ -311,20 +313,19 @@ static json_t *find_ends(struct group_client *g, const json_t *txn)
 
 void txn_preview_abort(struct group_client *g, const json_t *txn)
 {
-    bool muted = g->a->muted;
-    g->a->muted = true;
-    json_t *table = find_ends(g, txn), *topic, *index;
+    struct group_client optional = group_with_patience(g, ADMIN_OPTIONAL);
+    json_t *table = find_ends(&optional, txn), *topic, *index;
     for (size_t i = 0; (topic = field_at(txn, "topics", i)); i++) {
         const char *name = field_text(topic, "topic");
         size_t count = json_array_size(json_object_get(topic, "partitions"));
         struct impact_change change = {.kind = IMPACT_ABORT, .subject = slice_str(name)};
         change.partitions = arena_alloc(&g->a->arena, count * sizeof *change.partitions);
         for (size_t k = 0; (index = field_at(topic, "partitions", k)); k++)
-            change.partitions[change.partitions_count++] = find_span(
-                g, group_find_row(table, name, json_integer_value(index)), field_number(txn, "producer_id"));
+            change.partitions[change.partitions_count++] =
+                find_span(&optional, group_find_row(table, name, json_integer_value(index)),
+                          field_number(txn, "producer_id"));
         impact_report_add(g->a, &change, NULL);
     }
-    g->a->muted = muted;
     struct slice id = slice_str(field_text(txn, "transactional_id"));
     impact_report_add(g->a, &(struct impact_change){.kind = IMPACT_FENCE, .subject = id}, NULL);
 }

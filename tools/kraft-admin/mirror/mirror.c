@@ -90,7 +90,7 @@ static int preview_creation(struct admin *a, const char *name)
     if (!mirror_name_is_valid(slice_str(name)))
         return admin_refused(a, "a mirror's name has 1 to %d letters, digits, '.', '_' or '-'",
                              MIRROR_NAME_BYTES_MAX);
-    int status = mirror_survey(a, name, &all);
+    int status = admin_report(a, mirror_survey(a, name, &all));
     if (status != ADMIN_OK)
         return status;
     if (all.mirrors_count > 0 && !mirror_is(all.mirrors, MIRROR_PROMOTED))
@@ -103,7 +103,7 @@ static int preview_creation(struct admin *a, const char *name)
 static int preview(struct admin *a, const char *name, enum mirror_action action)
 {
     const mirror_report *m;
-    int status = mirror_survey_one(a, name, &m);
+    int status = admin_report(a, mirror_survey_one(a, name, &m));
     if (status != ADMIN_OK)
         return status;
     if (action != MIRROR_DELETE && mirror_is(m, MIRROR_PROMOTED))
@@ -159,9 +159,11 @@ static int create(struct admin *a)
         return preview_creation(a, args_value(&a->args, "mirror"));
     if (status != ADMIN_OK || (status = act(a, MIRROR_CREATE, &s, "created")) != ADMIN_OK)
         return status;
-    if (mirror_wait(a, args_value(&a->args, "mirror"), FIRST_ROUND_MS, until_answered, NULL) != ADMIN_OK)
+    struct admin_result waited =
+        mirror_wait(a, args_value(&a->args, "mirror"), FIRST_ROUND_MS, until_answered, NULL);
+    if (waited.failed)
         (void)admin_refused(a, "warning: %s. The mirror keeps trying; 'kraft-admin mirror alter' changes it",
-                            a->said.text);
+                            admin_reason(a, waited));
     return ADMIN_OK;
 }
 
@@ -169,7 +171,7 @@ static int create(struct admin *a)
 static int assess(struct admin *a, const struct settings *s)
 {
     const mirror_report *m = NULL;
-    int status = mirror_survey_one(a, args_value(&a->args, "mirror"), &m);
+    int status = admin_report(a, mirror_survey_one(a, args_value(&a->args, "mirror"), &m));
     if (status != ADMIN_OK)
         return status;
     struct kp_incremental_alter_configs_request_alterable_config configs[ARGS_OPTIONS_MAX];
@@ -246,12 +248,12 @@ static bool has_only_promoted_topics(const mirror_report *m)
 
 // Only a complete round tells when it began. A problem may be older than the command, so it counts once the
 // mirror has had time to try again. A paused mirror watches its source, but completes no round.
-static enum waiting_outcome check_look(struct admin *a, void *data, int *status)
+static enum waiting_outcome check_look(struct admin *a, void *data, struct admin_result *result)
 {
     struct look *look = data;
     int64_t waited_ms = kclient_now_ms() - look->began_ms;
     mirrors_report all;
-    if ((*status = mirror_survey(a, args_value(&a->args, "mirror"), &all)) != ADMIN_OK)
+    if ((*result = mirror_survey(a, args_value(&a->args, "mirror"), &all)).failed)
         return WAITING_FAILED;
     const mirror_report *m = all.mirrors;
     if (all.mirrors_count == 0 || !has_only_promoted_topics(m) ||
@@ -261,7 +263,7 @@ static enum waiting_outcome check_look(struct admin *a, void *data, int *status)
         (void)err_set(&look->lacks, ERR_AGAIN, SLICE_FMT, SLICE_ARG(m->problems[0]));
     if (waited_ms >= RETRY_MS && (m->problems_count > 0 || mirror_is(m, MIRROR_PAUSED)))
         return WAITING_DONE;
-    *status = admin_refused(a, "the mirror has not finished a new look at the old source");
+    *result = admin_failure(a, "the mirror has not finished a new look at the old source");
     return WAITING_AGAIN;
 }
 
@@ -269,8 +271,10 @@ static enum waiting_outcome check_look(struct admin *a, void *data, int *status)
 static int await_look(struct admin *a)
 {
     struct look look = {.began_ms = kclient_now_ms()};
-    if (waiting_poll(a, LOOK_MS, check_look, &look) != ADMIN_OK)
-        return admin_refused(a, "nothing was deleted: %s. Try again, or add --force", a->said.text);
+    struct admin_result waited = waiting_poll(a, LOOK_MS, check_look, &look);
+    if (waited.failed)
+        return admin_refused(a, "nothing was deleted: %s. Try again, or add --force",
+                             admin_reason(a, waited));
     if (look.lacks.text[0])
         (void)admin_refused(a, "warning: the old source may have records that this cluster lacks: %s",
                             look.lacks.text);
@@ -301,15 +305,17 @@ static int check_old_source(struct admin *a, const mirror_report *m)
             "only this mirror reports them. Save them or run 'mirror reverse', or add --force",
             (long long)m->source_ahead);
     bool waits;
-    if (!until_cut(a, m, &waits, NULL) ||
-        mirror_wait(a, args_value(&a->args, "mirror"), CUT_MS, until_cut, &waits) == ADMIN_OK)
+    if (!until_cut(a, m, &waits, NULL))
+        return ADMIN_OK;
+    struct admin_result waited = mirror_wait(a, args_value(&a->args, "mirror"), CUT_MS, until_cut, &waits);
+    if (!waited.failed)
         return ADMIN_OK;
     if (waits)
         return admin_refused(a, "nothing was deleted: %s. See 'mirror status' there, or add --force",
-                             a->said.text);
+                             admin_reason(a, waited));
     (void)admin_refused(
         a, "warning: %s. If it has not, it stays read-only and cannot follow without this mirror",
-        a->said.text);
+        admin_reason(a, waited));
     return ADMIN_OK;
 }
 
@@ -319,10 +325,10 @@ static int delete_mirror(struct admin *a)
         return ADMIN_USAGE;
     mirrors_report all;
     const char *name = args_value(&a->args, "mirror");
-    int status = mirror_survey(a, name, &all);
+    int status = admin_report(a, mirror_survey(a, name, &all));
     bool checks = status == ADMIN_OK && all.mirrors_count > 0 && !args_flag(&a->args, "force");
     if (checks && (status = await_look(a)) == ADMIN_OK)
-        status = mirror_survey(a, name, &all);
+        status = admin_report(a, mirror_survey(a, name, &all));
     if (checks && status == ADMIN_OK && all.mirrors_count > 0)
         status = check_old_source(a, &all.mirrors[0]);
     if (status != ADMIN_OK)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the mirror commands share. Unless noted, a function returns ADMIN_OK, or an exit code after printing
-// the error. Reports are in the arena of the command.
+// What the mirror commands share. Unless noted, an int that is returned is ADMIN_OK, or an exit code after
+// printing the error. Reports are in the arena of the command.
 #ifndef KRAFT_TOOLS_ADMIN_MIRROR_H
 #define KRAFT_TOOLS_ADMIN_MIRROR_H
 
@@ -34,13 +34,15 @@ typedef struct kp_alter_mirror_request_setting mirror_setting;
 
 // Joins the answers of all brokers about one mirror, or all for NULL. The partitions of a broker that does
 // not answer have the state "unknown".
-int mirror_survey(struct admin *a, const char *name, mirrors_report *out);
+struct admin_result mirror_survey(struct admin *a, const char *name, mirrors_report *out);
 // The same, but it waits a few seconds for mirrors that are still finding out which cluster takes writes.
-int mirror_survey_checked(struct admin *a, const char *name, mirrors_report *out);
+struct admin_result mirror_survey_checked(struct admin *a, const char *name, mirrors_report *out);
 // Finds a mirror in a report. It must exist.
-int mirror_require(struct admin *a, const mirrors_report *r, const char *name, const mirror_report **out);
-int mirror_survey_one(struct admin *a, const char *name, const mirror_report **out); // it must exist
-json_t *mirror_names(struct admin *a);                                               // prints nothing
+struct admin_result mirror_require(struct admin *a, const mirrors_report *r, const char *name,
+                                   const mirror_report **out);
+struct admin_result mirror_survey_one(struct admin *a, const char *name,
+                                      const mirror_report **out); // it must exist
+json_t *mirror_names(struct admin *a);                            // prints nothing
 // Sends AlterMirror, and gives the brokers a few seconds to learn of the change.
 int mirror_alter(struct admin *a, const char *name, enum mirror_action action, mirror_setting *settings,
                  int32_t count);
@@ -53,11 +55,12 @@ const char *mirror_first_failing(struct admin *a, const mirror_report *m,
 
 // Says what is still missing, or NULL. It sets *hopeless if waiting cannot help.
 typedef const char *mirror_obstacle(struct admin *a, const mirror_report *m, void *data, bool *hopeless);
-// Polls until there is no obstacle. On failure, a->said has the reason, which is not printed.
-int mirror_wait(struct admin *a, const char *name, int64_t limit_ms, mirror_obstacle *obstacle, void *data);
+// Polls until there is no obstacle.
+struct admin_result mirror_wait(struct admin *a, const char *name, int64_t limit_ms,
+                                mirror_obstacle *obstacle, void *data);
 // Waits until the mirror has completed a round that began after this call, and so has its source's configs,
 // offsets and ACLs. It fails as mirror_wait does.
-int mirror_wait_for_round(struct admin *a, const char *name, int64_t limit_ms);
+struct admin_result mirror_wait_for_round(struct admin *a, const char *name, int64_t limit_ms);
 
 // Runs a command in a session with the mirror's source, as MIRROR_SOURCE_OPTIONS say.
 int mirror_run_at_source(struct admin *a, const mirror_report *m, const struct admin_verb *verb);

@@ -15,7 +15,7 @@ static int open_mirror(struct admin *a, const mirror_report **m, struct mirror_s
     const char *name = admin_need(a, "mirror");
     if (!name || !mirror_read_ms(a, "wait", 0, MIRROR_WAIT_MS, limit_ms))
         return ADMIN_USAGE;
-    int status = mirror_survey_one(a, name, m);
+    int status = admin_report(a, mirror_survey_one(a, name, m));
     if (status == ADMIN_OK && (status = mirror_select(a, *m, selection)) == ADMIN_OK)
         *m = mirror_narrow(a, *m, selection);
     return status;
@@ -56,8 +56,9 @@ static int drill(struct admin *a)
         mirror_begin(a, name, &selection, &(struct kp_alter_mirror_request){.action = MIRROR_DRILL}, &id);
     if (status != ADMIN_OK)
         return status;
-    if (mirror_wait(a, name, limit_ms, mirror_until_writable, &copies) != ADMIN_OK)
-        return admin_refused(a, "the drill has begun, but %s", a->said.text);
+    struct admin_result waited = mirror_wait(a, name, limit_ms, mirror_until_writable, &copies);
+    if (waited.failed)
+        return admin_refused(a, "the drill has begun, but %s", admin_reason(a, waited));
     return admin_print(a,
                        json_pack("{s:o, s:s, s:o}", "mirror", admin_text(m->name), "outcome", "drill",
                                  "topics", mirror_texts(copies.names, copies.count)),
@@ -119,9 +120,10 @@ static int list_active_groups(struct admin *a, json_t *found)
 {
     struct group_client g;
     json_t *all = NULL;
-    int status = group_open(&g, a), rc = status == ADMIN_OK ? kclient_refresh(a->client, &a->err) : 0;
+    int status = admin_report(a, group_open(&g, a));
+    int rc = status == ADMIN_OK ? kclient_refresh(a->client, &a->err) : 0;
     if (status == ADMIN_OK)
-        status = rc != 0 ? admin_failed(a, rc) : group_list_all(&g, &all);
+        status = rc != 0 ? admin_failed(a, rc) : admin_report(g.a, group_list_all(&g, &all));
     for (void *it = json_object_iter(all); it; it = json_object_iter_next(all, it)) {
         const char *state = field_text(json_object_iter_value(it), "state");
         if (strcmp(state, "Empty") != 0 && strcmp(state, "Dead") != 0)
@@ -149,11 +151,11 @@ static int check_group(struct admin *a, const mirror_report *m, const struct gro
 static bool groups_are_at_rest(struct admin *a, const mirror_report *m, json_t *active)
 {
     struct group_client g;
-    bool at_rest = group_open(&g, a) == ADMIN_OK;
+    bool at_rest = admin_report(a, group_open(&g, a)) == ADMIN_OK;
     const json_t *groups = group_sorted(&g, active, "group");
     for (size_t next = 0; next < json_array_size(groups);) {
         struct group_batch batch = group_batch_next(&g, groups, &next);
-        groups_read_offsets(&g, batch, COMMITS_PLAIN);
+        (void)admin_report(g.a, groups_read_offsets(&g, batch, COMMITS_PLAIN));
         for (size_t i = 0; i < batch.count; i++)
             at_rest &= check_group(a, m, batch.at[i]) == ADMIN_OK;
     }
@@ -186,13 +188,15 @@ static const char *until_copying(struct admin *a, const mirror_report *m, void *
 
 static int await_groups(struct admin *a, int64_t id, int64_t limit_ms)
 {
-    if (mirror_wait(a, args_value(&a->args, "mirror"), limit_ms > REWIND_MS_MIN ? limit_ms : REWIND_MS_MIN,
-                    mirror_until_switched, &(struct mirror_ending){.id = id}) == ADMIN_OK)
+    struct admin_result waited =
+        mirror_wait(a, args_value(&a->args, "mirror"), limit_ms > REWIND_MS_MIN ? limit_ms : REWIND_MS_MIN,
+                    mirror_until_switched, &(struct mirror_ending){.id = id});
+    if (!waited.failed)
         return ADMIN_OK;
     return admin_refused(
         a,
         "the discard goes on, and may not have rewound all groups yet: %s. Run this command again to finish",
-        a->said.text);
+        admin_reason(a, waited));
 }
 
 static int carry_out(struct admin *a, const mirror_report *m, struct mirror_selection *chosen,
@@ -210,14 +214,16 @@ static int carry_out(struct admin *a, const mirror_report *m, struct mirror_sele
 static int await_source(struct admin *a, struct mirror_selection *chosen, int64_t limit_ms)
 {
     const char *name = args_value(&a->args, "mirror");
-    if (mirror_wait(a, name, limit_ms, until_copying, chosen) == ADMIN_OK &&
-        mirror_wait_for_round(a, name, limit_ms) == ADMIN_OK)
+    struct admin_result waited = mirror_wait(a, name, limit_ms, until_copying, chosen);
+    if (!waited.failed)
+        waited = mirror_wait_for_round(a, name, limit_ms);
+    if (!waited.failed)
         return ADMIN_OK;
     return admin_refused(
         a,
         "the topics are copies again, and can be promoted, but do not follow the source yet: "
         "%s. Run this command again to finish",
-        a->said.text);
+        admin_reason(a, waited));
 }
 
 // Takes over `partitions` and `acls`.

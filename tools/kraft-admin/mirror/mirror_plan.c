@@ -61,7 +61,7 @@ static int read_configs(struct admin *a, const struct kp_describe_configs_respon
         return ADMIN_OK;
     }
     struct kp_describe_configs_response r;
-    int status = configs_fetch(a, CONFIG_RESOURCE_TOPIC, topic, false, &r);
+    int status = admin_report(a, configs_fetch(a, ADMIN_NEEDED, CONFIG_RESOURCE_TOPIC, topic, false, &r));
     if (status == ADMIN_OK)
         *out = r.results[0];
     return status;
@@ -216,10 +216,8 @@ static bool try_offset(struct admin *site, const listed_topic *topic, partition_
 static int64_t estimate_bytes(struct planner *p, const struct original *o, int32_t at, int64_t records)
 {
     if (!p->measured) {
-        p->source->muted = true;
-        if (inventory_read(p->source, NULL, INVENTORY_ALL, &p->sizes) == ADMIN_OK)
-            inventory_measure(p->source, &p->sizes);
-        p->source->muted = false;
+        if (!inventory_read(p->source, ADMIN_OPTIONAL, NULL, INVENTORY_ALL, &p->sizes).failed)
+            inventory_measure(p->source, ADMIN_OPTIONAL, &p->sizes);
         p->measured = true;
     }
     const struct inventory_partition *replica =
@@ -472,8 +470,8 @@ static int plan_topics(struct planner *p, const listed_topic *topics, size_t cou
         (status = offsets_of_all(p->source, topics, count, OFFSET_LATEST, false, &ends)) != ADMIN_OK ||
         (status = offsets_of_all(p->source, topics, count, OFFSET_LATEST, true, &stable)) != ADMIN_OK)
         return status;
-    configs_fetch_topics(p->source, topics, count, &there);
-    configs_fetch_topics(p->here, topics, count, &here);
+    configs_fetch_topics(p->source, ADMIN_NEEDED, topics, count, &there);
+    configs_fetch_topics(p->here, ADMIN_NEEDED, topics, count, &here);
     for (size_t i = 0, at = 0; i < count; at += (size_t)topics[i++].partitions_count) {
         struct original o = {.copy = mirror_find_topic(p->ours, topics[i].name),
                              .listed = &topics[i],
@@ -543,15 +541,17 @@ static void plan_unshared(struct planner *p)
 
 static int read_sites(struct planner *p)
 {
-    int status = admin_metadata(p->source, NULL, &p->all);
-    if (status != ADMIN_OK || (status = admin_metadata(p->here, NULL, &p->own)) != ADMIN_OK)
+    int status = admin_report(p->source, admin_metadata(p->source, ADMIN_NEEDED, NULL, &p->all));
+    if (status != ADMIN_OK ||
+        (status = admin_report(p->here, admin_metadata(p->here, ADMIN_NEEDED, NULL, &p->own))) != ADMIN_OK)
         return status;
     bool has_ours = read_seen(p, p->here, p->all.cluster_id);
     if (!read_seen(p, p->source, p->own.cluster_id) || !has_ours)
         plan_say(p, "notes",
                  "A cluster has not told what it has copied, so other configs and ACLs may change.");
-    status = mirror_survey(p->here, NULL, &p->mirrors_here);
-    return status == ADMIN_OK ? mirror_survey(p->source, NULL, &p->mirrors_there) : status;
+    status = admin_report(p->here, mirror_survey(p->here, NULL, &p->mirrors_here));
+    return status == ADMIN_OK ? admin_report(p->source, mirror_survey(p->source, NULL, &p->mirrors_there))
+                              : status;
 }
 
 int mirror_plan(struct admin *here, struct admin *source, const mirror_report *ours,

@@ -165,21 +165,22 @@ static int await(struct admin *a, const mirror_report *before, struct mirror_sel
     const char *name = args_value(&a->args, "mirror");
     const mirror_report *after;
     bool forced = args_flag(&a->args, "force");
-    int ended = mirror_is(before, MIRROR_PROMOTED) ? ADMIN_OK
-                                                   : mirror_wait(a, name, limit_ms, mirror_until_switched,
-                                                                 &(struct mirror_ending){.id = id});
-    int waited = ended == ADMIN_OK ? mirror_wait(a, name, limit_ms, mirror_until_writable, selection) : ended;
-    struct errmsg obstacle = a->said;
-    int status = mirror_survey_one(a, name, &after);
+    struct admin_result ended =
+        mirror_is(before, MIRROR_PROMOTED)
+            ? ADMIN_SUCCESS
+            : mirror_wait(a, name, limit_ms, mirror_until_switched, &(struct mirror_ending){.id = id});
+    struct admin_result waited =
+        ended.failed ? ended : mirror_wait(a, name, limit_ms, mirror_until_writable, selection);
+    int status = admin_report(a, mirror_survey_one(a, name, &after));
     if (status != ADMIN_OK)
         return status;
-    if (ended != ADMIN_OK && mirror_is(after, MIRROR_DRAINING))
-        return refuse_for_now(a, after, obstacle.text);
-    if (ended == ADMIN_OK || mirror_is(after, MIRROR_PROMOTING))
+    if (ended.failed && mirror_is(after, MIRROR_DRAINING))
+        return refuse_for_now(a, after, admin_reason(a, waited));
+    if (!ended.failed || mirror_is(after, MIRROR_PROMOTING))
         status = report(a, before, mirror_narrow(a, after, selection), forced);
     if (forced && !mirror_is(before, MIRROR_PROMOTED))
         warn_of_problems(a, before);
-    return waited == ADMIN_OK ? status : admin_refused(a, "%s", obstacle.text);
+    return !waited.failed ? status : admin_refused(a, "%s", admin_reason(a, waited));
 }
 
 static bool is_all_forced(const mirror_report *m)
@@ -203,7 +204,7 @@ static int check_planned(struct admin *a, const mirror_report *m)
         if (slice_equal_str(m->not_copied[i], "ACLs" MIRROR_SOURCE_DRILLS))
             return admin_refused(a, "nothing was promoted: the mirror copies no ACLs" MIRROR_SOURCE_DRILLS);
     mirrors_report all;
-    int status = mirror_survey(a, NULL, &all);
+    int status = admin_report(a, mirror_survey(a, NULL, &all));
     const char *obstacle = status == ADMIN_OK ? mirror_find_drill(a, &all) : NULL;
     return obstacle ? admin_refused(a, "nothing was promoted: %s", obstacle) : status;
 }
@@ -221,7 +222,7 @@ static int promote(struct admin *a)
                         &q.limit_ms) ||
         !mirror_read_ms(a, "quiet-for", 1, SWITCH_QUIET_MS, &q.quiet_ms))
         return ADMIN_USAGE;
-    int status = mirror_survey_one(a, name, &before);
+    int status = admin_report(a, mirror_survey_one(a, name, &before));
     if (status != ADMIN_OK || (status = mirror_select(a, before, &selection)) != ADMIN_OK)
         return status;
     before = mirror_narrow(a, before, &selection);
@@ -250,11 +251,13 @@ static int promote(struct admin *a)
                                  (long long)sum.lag_records, units_duration(sum.lag_ms).text, risk))
         return admin_refused(a, "nothing was promoted");
     bool rewinds = slice_equal_str(before->switch_phase, switch_phase_name(SWITCH_REWINDING));
-    if (rewinds &&
-        mirror_wait(a, name, mirror_is(before, MIRROR_PAUSED) ? 0 : limit_ms, mirror_until_switched,
-                    &(struct mirror_ending){.id = before->switch_id}) != ADMIN_OK)
+    struct admin_result waited =
+        rewinds ? mirror_wait(a, name, mirror_is(before, MIRROR_PAUSED) ? 0 : limit_ms, mirror_until_switched,
+                              &(struct mirror_ending){.id = before->switch_id})
+                : ADMIN_SUCCESS;
+    if (waited.failed)
         (void)admin_refused(a, "warning: the discard is not finished, so groups may be beyond its cut: %s",
-                            a->said.text);
+                            admin_reason(a, waited));
     if (selection.count > 0)
         q.action = forced ? MIRROR_FORCE_TOPICS : MIRROR_PROMOTE_TOPICS;
     else

@@ -89,7 +89,7 @@ static int recopy(struct admin *a)
     int32_t limit_ms;
     if (!topic || !mirror_read_ms(a, "wait", 0, MIRROR_WAIT_MS, &limit_ms))
         return ADMIN_USAGE;
-    int status = mirror_survey_one(a, name, &m);
+    int status = admin_report(a, mirror_survey_one(a, name, &m));
     if (status != ADMIN_OK)
         return status;
     const mirror_topic_report *t = mirror_find_topic(mirror_narrow(a, m, NULL), slice_str(topic));
@@ -109,14 +109,16 @@ static int recopy(struct admin *a)
     if (!admin_confirm(a, "partition %s of %s will hold only what has been copied again.",
                        admin_numbers(a, q.partitions, q.partitions_count), topic))
         return admin_refused(a, "nothing was changed");
-    if ((status = admin_call_controller(a, KP_API_RECOPY_MIRROR, &q, &r)) != ADMIN_OK)
+    if ((status = admin_report(a, admin_call_controller(a, ADMIN_NEEDED, KP_API_RECOPY_MIRROR, &q, &r))) !=
+        ADMIN_OK)
         return status;
     if (r.error_code != KE_NONE)
         return admin_refusal(a,
                              r.error_code == KE_CLUSTER_AUTHORIZATION_FAILED ? SLICE_LIT("cluster") : t->name,
                              r.error_code, r.error_message);
-    if (mirror_wait(a, name, limit_ms, until_copying, &(struct recopy){&q, t}) != ADMIN_OK)
-        return admin_refused(a, "the new copy is ordered, but %s", a->said.text);
+    struct admin_result waited = mirror_wait(a, name, limit_ms, until_copying, &(struct recopy){&q, t});
+    if (waited.failed)
+        return admin_refused(a, "the new copy is ordered, but %s", admin_reason(a, waited));
     json_t *partitions = admin_numbers_json(q.partitions, q.partitions_count);
     return admin_print(a,
                        json_pack("{s:o, s:o, s:o, s:s}", "mirror", admin_text(m->name), "topic",

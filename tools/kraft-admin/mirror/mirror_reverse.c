@@ -56,7 +56,7 @@ static int check_source(struct admin *source, struct reversal *r)
     struct kp_metadata_response metadata;
     struct kclient_conn *conn;
     mirrors_report all;
-    int status = admin_metadata(source, NULL, &metadata);
+    int status = admin_report(source, admin_metadata(source, ADMIN_NEEDED, NULL, &metadata));
     if (status != ADMIN_OK)
         return status;
     if (!slice_equal(metadata.cluster_id, r->mirror->source_cluster_id))
@@ -68,7 +68,7 @@ static int check_source(struct admin *source, struct reversal *r)
         return admin_refused(source,
                              "the source is Apache Kafka or an older Kraft, which cannot mirror. Stop its "
                              "producers and run 'kraft-admin mirror promote'");
-    if ((status = mirror_survey(source, r->name, &all)) != ADMIN_OK)
+    if ((status = admin_report(source, mirror_survey(source, r->name, &all))) != ADMIN_OK)
         return status;
     if (!all.stores_switches)
         return admin_refused(
@@ -172,17 +172,18 @@ static int give(struct admin *source, struct reversal *r)
 }
 
 // The source's half of an undone switch may have taken its mirror with it.
-static enum waiting_outcome check_source_at_rest(struct admin *source, void *data, int *status)
+static enum waiting_outcome check_source_at_rest(struct admin *source, void *data,
+                                                 struct admin_result *result)
 {
     const struct reversal *r = data;
     mirrors_report all;
-    if ((*status = mirror_survey(source, r->name, &all)) != ADMIN_OK)
+    if ((*result = mirror_survey(source, r->name, &all)).failed)
         return WAITING_AGAIN;
     const mirror_report *m = mirror_report_find(&all, slice_str(r->name));
     if (!m || !mirror_report_is_switching(m))
         return WAITING_DONE;
-    *status =
-        admin_refused(source, "the source is still in switch %lld (" SLICE_FMT ")%s" SLICE_FMT,
+    *result =
+        admin_failure(source, "the source is still in switch %lld (" SLICE_FMT ")%s" SLICE_FMT,
                       (long long)m->switch_id, SLICE_ARG(m->switch_phase), m->problems_count > 0 ? ": " : "",
                       SLICE_ARG(m->problems_count > 0 ? m->problems[0] : SLICE_LIT("")));
     return WAITING_AGAIN;
@@ -192,10 +193,8 @@ static enum waiting_outcome check_source_at_rest(struct admin *source, void *dat
 static const char *source_problem(struct admin *source, const struct reversal *r)
 {
     mirrors_report all;
-    source->muted = true;
-    int status = mirror_survey(source, r->name, &all);
-    source->muted = false;
-    const mirror_report *m = status == ADMIN_OK ? mirror_report_find(&all, slice_str(r->name)) : NULL;
+    struct admin_result result = mirror_survey(source, r->name, &all);
+    const mirror_report *m = !result.failed ? mirror_report_find(&all, slice_str(r->name)) : NULL;
     return m && m->problems_count > 0
                ? arena_printf(&r->here->arena, ". The source reports: " SLICE_FMT, SLICE_ARG(m->problems[0]))
                : "";
@@ -206,21 +205,22 @@ static int await_switch(struct admin *source, struct reversal *r)
     struct admin *here = r->here;
     struct mirror_ending e = {.id = r->id};
     int64_t first_ms = r->deadline_ms * 2 / 3;
-    int status = mirror_wait(here, r->name, first_ms, mirror_until_switched, &e);
-    const char *theirs = status == ADMIN_OK ? "" : source_problem(source, r);
-    if (status != ADMIN_OK && !e.undone)
-        status =
+    struct admin_result waited = mirror_wait(here, r->name, first_ms, mirror_until_switched, &e);
+    const char *theirs = waited.failed ? source_problem(source, r) : "";
+    if (waited.failed && !e.undone)
+        waited =
             mirror_wait(here, r->name, r->deadline_ms - first_ms + OUTCOME_MS, mirror_until_switched, &e);
-    struct errmsg why = here->said;
-    if (status == ADMIN_OK)
-        return status;
+    if (!waited.failed)
+        return ADMIN_OK;
+    const char *why = admin_reason(here, waited);
     if (!e.undone)
-        return admin_refused(here, "%s%s. Run this command again, or 'mirror status' in both clusters",
-                             why.text, theirs);
-    if (waiting_poll(source, OUTCOME_MS, check_source_at_rest, r) == ADMIN_OK)
-        return admin_refused(here, "%s%s. Both clusters are as they were", why.text, theirs);
-    (void)admin_refused(here, "%s", why.text);
-    (void)admin_refused(here, "the source has not confirmed that: %s", source->said.text);
+        return admin_refused(here, "%s%s. Run this command again, or 'mirror status' in both clusters", why,
+                             theirs);
+    waited = waiting_poll(source, OUTCOME_MS, check_source_at_rest, r);
+    if (!waited.failed)
+        return admin_refused(here, "%s%s. Both clusters are as they were", why, theirs);
+    (void)admin_refused(here, "%s", why);
+    (void)admin_refused(here, "the source has not confirmed that: %s", admin_reason(source, waited));
     if (mirror_sum_of(r->mirror).promoted > 0)
         return admin_refused(here,
                              "the promoted topics stay writable here, and may be so at the source too. Keep "
@@ -234,13 +234,17 @@ static int await_switch(struct admin *source, struct reversal *r)
 static int run_switch(struct admin *source, struct reversal *r, bool is_open)
 {
     struct admin *here = r->here;
-    if (!is_open && waiting_poll(source, r->limit_ms, check_source_at_rest, r) != ADMIN_OK)
-        return admin_refused(here, "nothing was changed: %s", source->said.text);
+    struct admin_result waited =
+        is_open ? ADMIN_SUCCESS : waiting_poll(source, r->limit_ms, check_source_at_rest, r);
+    if (waited.failed)
+        return admin_refused(here, "nothing was changed: %s", admin_reason(source, waited));
     int status = is_open ? ADMIN_OK : check_source(source, r);
     if (status != ADMIN_OK)
         return status;
-    if (!is_open && mirror_wait(here, r->name, r->limit_ms, until_close_behind, &r->selection) != ADMIN_OK)
-        return admin_refused(here, "nothing was changed: %s", here->said.text);
+    if (!is_open)
+        waited = mirror_wait(here, r->name, r->limit_ms, until_close_behind, &r->selection);
+    if (waited.failed)
+        return admin_refused(here, "nothing was changed: %s", admin_reason(here, waited));
     struct kp_alter_mirror_request q = {.action = MIRROR_TAKE, .limit_ms = r->deadline_ms};
     if ((status = mirror_begin(here, r->name, &r->selection, &q, &r->id)) != ADMIN_OK)
         return status;
@@ -295,15 +299,16 @@ static int report(struct reversal *r, const char *outcome)
 static int await_following(struct admin *source, struct reversal *r)
 {
     const char *lead = "this cluster takes writes, but the old source does not follow";
-    if (mirror_wait(source, r->name, r->limit_ms, until_following, r) == ADMIN_OK)
+    struct admin_result waited = mirror_wait(source, r->name, r->limit_ms, until_following, r);
+    if (!waited.failed)
         return ADMIN_OK;
     if (!r->has_stopped)
         return admin_refused(r->here, "%s yet: %s. Run this command again to finish", lead,
-                             source->said.text);
+                             admin_reason(source, waited));
     return admin_refused(r->here,
                          "%s: %s. Waiting does not help; do what 'kraft-admin mirror status %s' says "
                          "there. After that, this command finishes the reversal",
-                         lead, source->said.text, r->name);
+                         lead, admin_reason(source, waited), r->name);
 }
 
 // A topic gets its ACLs only in a round that finds its copy.
@@ -320,22 +325,26 @@ static const char *until_new_topics(struct admin *a, const mirror_report *all, v
 
 static int await_takeover(struct admin *source, struct reversal *r)
 {
-    if (mirror_wait(source, r->name, r->limit_ms, until_new_topics, r->plan) == ADMIN_OK &&
-        mirror_wait_for_round(source, r->name, r->limit_ms) == ADMIN_OK)
+    struct admin_result waited = mirror_wait(source, r->name, r->limit_ms, until_new_topics, r->plan);
+    if (!waited.failed)
+        waited = mirror_wait_for_round(source, r->name, r->limit_ms);
+    if (!waited.failed)
         return ADMIN_OK;
     return admin_refused(
         r->here,
         "this cluster takes writes, but the old source has not taken over all topics, configs "
         "and ACLs yet: %s. Run this command again to finish",
-        source->said.text);
+        admin_reason(source, waited));
 }
 
 static int finish(struct admin *source, struct reversal *r)
 {
     struct admin *here = r->here;
-    if (mirror_wait(here, r->name, r->limit_ms, mirror_until_writable, &r->selection) != ADMIN_OK)
+    struct admin_result waited =
+        mirror_wait(here, r->name, r->limit_ms, mirror_until_writable, &r->selection);
+    if (waited.failed)
         return admin_refused(here, "the switch is done, but %s. Run this command again to finish",
-                             here->said.text);
+                             admin_reason(here, waited));
     int status = await_following(source, r);
     if (status == ADMIN_OK)
         status = await_takeover(source, r);
@@ -364,7 +373,7 @@ static int confirm_plan(struct admin *source, struct reversal *r)
 {
     struct admin *here = r->here;
     while (admin_confirm(here, "the source's clients must move here.")) {
-        int status = mirror_survey_one(here, r->name, &r->mirror);
+        int status = admin_report(here, mirror_survey_one(here, r->name, &r->mirror));
         if (status != ADMIN_OK)
             return status;
         r->mirror = mirror_narrow(here, r->mirror, &r->selection);
@@ -425,8 +434,9 @@ static int reverse(struct admin *a)
         !mirror_read_ms(a, "deadline", 1000, r.limit_ms > DEADLINE_MS_MIN ? r.limit_ms : DEADLINE_MS_MIN,
                         &r.deadline_ms))
         return ADMIN_USAGE;
-    int status = mirror_survey_one(a, r.name, &r.mirror);
-    if (status != ADMIN_OK || (status = admin_metadata(a, NULL, &metadata)) != ADMIN_OK)
+    int status = admin_report(a, mirror_survey_one(a, r.name, &r.mirror));
+    if (status != ADMIN_OK ||
+        (status = admin_report(a, admin_metadata(a, ADMIN_NEEDED, NULL, &metadata))) != ADMIN_OK)
         return status;
     if (r.mirror->topics_count == 0)
         return admin_refused(a, "mirror %s has no topics yet; see 'kraft-admin mirror status %s'", r.name,

@@ -268,9 +268,9 @@ static int mirror_status(struct admin *a)
         return admin_usage(a, "--topic needs the name of a mirror");
     mirrors_report all = {0};
     const mirror_report *one = NULL;
-    int status = mirror_survey_checked(a, name, &all);
+    int status = admin_report(a, mirror_survey_checked(a, name, &all));
     if (status == ADMIN_OK && name)
-        status = mirror_require(a, &all, name, &one);
+        status = admin_report(a, mirror_require(a, &all, name, &one));
     if (status != ADMIN_OK)
         return status;
     json_t *mirrors = json_array();
@@ -286,7 +286,7 @@ static int mirror_status(struct admin *a)
 json_t *mirror_check_health(struct admin *a, struct problems *list)
 {
     mirrors_report all;
-    if (mirror_survey_checked(a, NULL, &all) != ADMIN_OK || all.mirrors_count == 0)
+    if (mirror_survey_checked(a, NULL, &all).failed || all.mirrors_count == 0)
         return NULL; // Kafka or an older Kraft; the other checks report a broker that does not answer
     json_t *mirrors = json_array();
     for (const mirror_report *m = all.mirrors; m < all.mirrors + all.mirrors_count; m++) {

@@ -30,24 +30,25 @@ static bool is_refusal(const mirrors_report *r)
     return r->error_code != KE_NONE && r->error_code != KE_RESOURCE_NOT_FOUND;
 }
 
-static int survey(struct admin *a, const char *name, mirrors_report *out, struct versions *versions)
+static struct admin_result survey(struct admin *a, const char *name, mirrors_report *out,
+                                  struct versions *versions)
 {
     const struct kp_describe_mirrors_request q = {.name = slice_str(name)};
     *versions = (struct versions){INT64_MAX, -1};
-    int status = admin_call_controller(a, KP_API_DESCRIBE_MIRRORS, &q, out);
-    if (status != ADMIN_OK)
-        return status;
+    struct admin_result result = admin_call_controller(a, ADMIN_NEEDED, KP_API_DESCRIBE_MIRRORS, &q, out);
+    if (result.failed)
+        return result;
     if (is_refusal(out))
-        return admin_refusal(a, SLICE_LIT("cluster"), out->error_code, out->error_message);
+        return admin_failure_of_refusal(a, SLICE_LIT("cluster"), out->error_code, out->error_message);
     note_version(versions, out);
     if (out->mirrors_count == 0)
-        return ADMIN_OK;
-    int err = kclient_refresh(a->client, &a->err), dial_ms = a->client->dial_ms;
+        return ADMIN_SUCCESS;
+    int err = kclient_refresh(a->client, &a->err);
     if (err != 0)
-        return admin_failed(a, err);
-    a->client->dial_ms = ADMIN_OPTIONAL_DIAL_MS;
+        return admin_failure_of_call(a, err);
+    const struct admin_patience brief = {.limits.dial_ms = ADMIN_OPTIONAL_DIAL_MS, .is_optional = true};
     const struct kclient_node_call *call =
-        a->client->brokers_count > 1 ? admin_ask_all(a, KP_API_DESCRIBE_MIRRORS, &q) : NULL;
+        a->client->brokers_count > 1 ? admin_ask_all(a, brief, KP_API_DESCRIBE_MIRRORS, &q) : NULL;
     for (; call; call = call->next) {
         mirrors_report r;
         if (admin_answer(a, call, &r) != 0 || is_refusal(&r))
@@ -55,11 +56,10 @@ static int survey(struct admin *a, const char *name, mirrors_report *out, struct
         note_version(versions, &r);
         mirror_report_merge(out, call->node, &r);
     }
-    a->client->dial_ms = dial_ms;
-    return ADMIN_OK;
+    return ADMIN_SUCCESS;
 }
 
-int mirror_survey(struct admin *a, const char *name, mirrors_report *out)
+struct admin_result mirror_survey(struct admin *a, const char *name, mirrors_report *out)
 {
     struct versions ignored;
     return survey(a, name, out, &ignored);
@@ -73,35 +73,35 @@ static bool has_pending_check(const mirrors_report *r)
     return false;
 }
 
-int mirror_survey_checked(struct admin *a, const char *name, mirrors_report *out)
+struct admin_result mirror_survey_checked(struct admin *a, const char *name, mirrors_report *out)
 {
     int64_t until = kclient_now_ms() + (a->timeout_ms < WRITERS_MS ? a->timeout_ms : WRITERS_MS);
-    int status = mirror_survey(a, name, out);
-    while (status == ADMIN_OK && has_pending_check(out) && kclient_now_ms() < until) {
+    struct admin_result result = mirror_survey(a, name, out);
+    while (!result.failed && has_pending_check(out) && kclient_now_ms() < until) {
         sleep_ms(WRITERS_POLL_MS);
-        status = mirror_survey(a, name, out);
+        result = mirror_survey(a, name, out);
     }
-    return status;
+    return result;
 }
 
-int mirror_require(struct admin *a, const mirrors_report *r, const char *name, const mirror_report **out)
+struct admin_result mirror_require(struct admin *a, const mirrors_report *r, const char *name,
+                                   const mirror_report **out)
 {
     *out = mirror_report_find(r, slice_str(name));
     if (*out)
-        return ADMIN_OK;
-    (void)admin_refused(
+        return ADMIN_SUCCESS;
+    return admin_failure(
         a,
         "this cluster has no mirror %s. A mirror belongs to the cluster that holds the copies, "
         "where 'kraft-admin mirror status' lists it",
         name);
-    return ADMIN_REFUSED;
 }
 
-int mirror_survey_one(struct admin *a, const char *name, const mirror_report **out)
+struct admin_result mirror_survey_one(struct admin *a, const char *name, const mirror_report **out)
 {
     mirrors_report r;
-    int status = mirror_survey(a, name, &r);
-    return status == ADMIN_OK ? mirror_require(a, &r, name, out) : status;
+    struct admin_result result = mirror_survey(a, name, &r);
+    return !result.failed ? mirror_require(a, &r, name, out) : result;
 }
 
 json_t *mirror_names(struct admin *a)
@@ -115,19 +115,16 @@ json_t *mirror_names(struct admin *a)
     return names;
 }
 
-// Prints nothing and keeps no response. False if the cluster does not tell.
+// Keeps no response. False if the cluster does not tell.
 static bool read_versions(struct admin *a, const char *name, struct versions *out)
 {
     struct arena kept = a->arena;
-    bool muted = a->muted;
     mirrors_report ignored;
     arena_init(&a->arena);
-    a->muted = true;
-    int status = survey(a, name, &ignored, out);
+    bool answered = !survey(a, name, &ignored, out).failed;
     arena_fini(&a->arena);
     a->arena = kept;
-    a->muted = muted;
-    return status == ADMIN_OK;
+    return answered;
 }
 
 int mirror_send(struct admin *a, const struct kp_alter_mirror_request *q, int64_t *switch_id)
@@ -136,7 +133,7 @@ int mirror_send(struct admin *a, const struct kp_alter_mirror_request *q, int64_
     struct kp_alter_mirror_response r;
     struct versions before, now;
     bool known = read_versions(a, name, &before);
-    int status = admin_call_controller(a, KP_API_ALTER_MIRROR, q, &r);
+    int status = admin_report(a, admin_call_controller(a, ADMIN_NEEDED, KP_API_ALTER_MIRROR, q, &r));
     if (status != ADMIN_OK)
         return status;
     if (known && q->action == MIRROR_CREATE && before.highest < 0)
@@ -194,21 +191,22 @@ struct wait {
     void *data;
 };
 
-static enum waiting_outcome check(struct admin *a, void *data, int *status)
+static enum waiting_outcome check(struct admin *a, void *data, struct admin_result *result)
 {
     const struct wait *w = data;
     const mirror_report *m;
     bool hopeless = false;
-    if ((*status = mirror_survey_one(a, w->name, &m)) != ADMIN_OK)
+    if ((*result = mirror_survey_one(a, w->name, &m)).failed)
         return WAITING_AGAIN; // a broker may be restarting, or behind
     const char *obstacle = w->obstacle(a, m, w->data, &hopeless);
     if (!obstacle)
         return WAITING_DONE;
-    *status = admin_refused(a, "%s", obstacle);
+    *result = admin_failure(a, "%s", obstacle);
     return hopeless ? WAITING_FAILED : WAITING_AGAIN;
 }
 
-int mirror_wait(struct admin *a, const char *name, int64_t limit_ms, mirror_obstacle *obstacle, void *data)
+struct admin_result mirror_wait(struct admin *a, const char *name, int64_t limit_ms,
+                                mirror_obstacle *obstacle, void *data)
 {
     return waiting_poll(a, limit_ms, check, &(struct wait){name, obstacle, data});
 }
@@ -218,22 +216,22 @@ struct round_wait {
     int64_t began_ms;
 };
 
-static enum waiting_outcome check_round(struct admin *a, void *data, int *status)
+static enum waiting_outcome check_round(struct admin *a, void *data, struct admin_result *result)
 {
     const struct round_wait *w = data;
     const mirror_report *m;
     int64_t waited_ms = kclient_now_ms() - w->began_ms; // before the question, which may take long
-    if ((*status = mirror_survey_one(a, w->name, &m)) != ADMIN_OK)
+    if ((*result = mirror_survey_one(a, w->name, &m)).failed)
         return WAITING_AGAIN;
     if (m->sync_age_ms >= 0 && m->sync_age_ms + 1 < waited_ms)
         return WAITING_DONE;
     struct slice why = m->problems_count > 0 ? m->problems[0]
                                              : SLICE_LIT("the mirror has not compared configs and ACLs yet");
-    *status = admin_refused(a, SLICE_FMT, SLICE_ARG(why));
+    *result = admin_failure(a, SLICE_FMT, SLICE_ARG(why));
     return WAITING_AGAIN;
 }
 
-int mirror_wait_for_round(struct admin *a, const char *name, int64_t limit_ms)
+struct admin_result mirror_wait_for_round(struct admin *a, const char *name, int64_t limit_ms)
 {
     return waiting_poll(a, limit_ms, check_round, &(struct round_wait){name, kclient_now_ms()});
 }

@@ -101,7 +101,7 @@ bool mirror_read_ms(struct admin *a, const char *option, int64_t least_ms, int64
 int mirror_check_upgraded(struct admin *a, const char *name)
 {
     mirrors_report cluster;
-    int status = mirror_survey(a, name, &cluster);
+    int status = admin_report(a, mirror_survey(a, name, &cluster));
     return status != ADMIN_OK || cluster.stores_switches
                ? status
                : admin_refused(

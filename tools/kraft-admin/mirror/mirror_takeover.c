@@ -16,11 +16,8 @@ bool mirror_read_acls(struct admin *a, struct acl_list *out)
                             .pattern_type = ACL_PATTERN_ANY,
                             .operation = ACL_OPERATION_ANY,
                             .permission = ACL_PERMISSION_ANY};
-    bool was_muted = a->muted;
-    a->muted = true;
-    int status = acls_fetch(a, &(struct acl_list){&any, 1}, out);
-    a->muted = was_muted;
-    return status == ADMIN_OK;
+    struct admin_result result = acls_fetch(a, &(struct acl_list){&any, 1}, out);
+    return !result.failed;
 }
 
 static int compare_acls(const void *a, const void *b)

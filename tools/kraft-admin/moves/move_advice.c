@@ -10,15 +10,10 @@
 static const struct inventory *read_quietly(struct admin *a, broker_id holder)
 {
     struct inventory *inv = arena_alloc(&a->arena, sizeof *inv);
-    bool muted = a->muted;
-    a->muted = true;
-    int status = inventory_read(a, NULL, holder, inv);
-    a->muted = muted;
-    if (status != ADMIN_OK)
+    struct admin_result result = inventory_read(a, ADMIN_OPTIONAL, NULL, holder, inv);
+    if (result.failed)
         return NULL;
-    kclient_set_timeout(a->client, MEASURE_MS);
-    inventory_measure(a, inv);
-    kclient_set_timeout(a->client, a->timeout_ms);
+    inventory_measure(a, ADMIN_OPTIONAL_WITHIN(MEASURE_MS), inv);
     return inv;
 }
 
@@ -66,11 +61,8 @@ static const char *first_need(struct admin *a, const struct inventory *inv, cons
 static bool is_plan_running(struct admin *a)
 {
     struct kp_describe_move_plan_response plan;
-    bool muted = a->muted;
-    a->muted = true;
-    int status = moves_describe(a, MOVES_OF_PLAN, &plan);
-    a->muted = muted;
-    return status != ADMIN_OK || (moves_active(&plan) && !moves_are_autopilots(&plan));
+    struct admin_result result = moves_describe(a, ADMIN_OPTIONAL, MOVES_OF_PLAN, &plan);
+    return result.failed || (moves_active(&plan) && !moves_are_autopilots(&plan));
 }
 
 const char *move_advice_drain(struct admin *a, const struct inventory *inv, broker_id id)
@@ -98,11 +90,8 @@ static const quorum_state *ask_quorum_quietly(struct admin *a)
 {
     struct kp_describe_quorum_response response;
     const quorum_state *quorum = NULL;
-    bool muted = a->muted;
-    a->muted = true;
-    int status = quorum_ask(a, &response, &quorum);
-    a->muted = muted;
-    return status == ADMIN_OK ? quorum : NULL;
+    struct admin_result result = quorum_ask(a, ADMIN_OPTIONAL, &response, &quorum);
+    return !result.failed ? quorum : NULL;
 }
 
 // A combined node that is only stopped and unregistered stays a voter, and the quorum bears one failure less.
@@ -144,11 +133,8 @@ struct broker_list move_advice_rebalance(struct admin *a, const struct inventory
 const char *move_advice_stuck(struct admin *a, struct slice topic, partition_id index)
 {
     struct kp_describe_move_plan_response all;
-    bool muted = a->muted;
-    a->muted = true;
-    int status = moves_describe(a, MOVES_ALL, &all);
-    a->muted = muted;
-    for (int32_t i = 0; status == ADMIN_OK && i < all.moves_count; i++) {
+    struct admin_result result = moves_describe(a, ADMIN_OPTIONAL, MOVES_ALL, &all);
+    for (int32_t i = 0; !result.failed && i < all.moves_count; i++) {
         const struct kp_describe_move_plan_response_move *m = &all.moves[i];
         if (m->running && m->partition_index == index && slice_equal(m->topic, topic) &&
             m->blocked_by.len > 0)

@@ -32,7 +32,7 @@ int moves_request(struct admin *a, enum move_plan_action action, struct kp_alter
 int moves_send(struct admin *a, const struct kp_alter_move_plan_request *request, bool *changed)
 {
     struct kp_alter_move_plan_response r;
-    int status = admin_call_controller(a, KP_API_ALTER_MOVE_PLAN, request, &r);
+    int status = admin_report(a, admin_call_controller(a, ADMIN_NEEDED, KP_API_ALTER_MOVE_PLAN, request, &r));
     if (status != ADMIN_OK)
         return status;
     *changed = r.changed;
@@ -51,7 +51,7 @@ bool moves_are_autopilots(const struct kp_describe_move_plan_response *plan)
 static int find_goal(struct admin *a, const struct move_goal *goal, bool *running)
 {
     struct kp_describe_move_plan_response plan;
-    int status = moves_describe(a, MOVES_OF_PLAN, &plan);
+    int status = admin_report(a, moves_describe(a, ADMIN_NEEDED, MOVES_OF_PLAN, &plan));
     if (status != ADMIN_OK || !moves_active(&plan) || moves_are_autopilots(&plan))
         return status;
     for (int32_t i = 0; i < plan.goals_count; i++)
@@ -79,7 +79,8 @@ static int submit(struct admin *a, const struct move_goal *goal, struct kp_alter
         if (!running || goal->topic)
             status = moves_plan(a, goal, request, report);
         if (status == ADMIN_OK)
-            status = admin_call_controller(a, KP_API_ALTER_MOVE_PLAN, request, &r);
+            status =
+                admin_report(a, admin_call_controller(a, ADMIN_NEEDED, KP_API_ALTER_MOVE_PLAN, request, &r));
     }
     json_object_set_new(report, "already_running", json_boolean(running));
     if (status == ADMIN_OK && running && !goal->topic && r.partial) {
@@ -118,8 +119,9 @@ static int refuse_misplaced(struct admin *a, const struct inventory_partition *p
 static int verify(struct admin *a, const struct move_goal *goal)
 {
     struct inventory inv = {0};
-    int status =
-        goal->scope == PLANNER_REBALANCE ? ADMIN_OK : inventory_read(a, goal->topic, INVENTORY_ALL, &inv);
+    int status = goal->scope == PLANNER_REBALANCE
+                     ? ADMIN_OK
+                     : admin_report(a, inventory_read(a, ADMIN_NEEDED, goal->topic, INVENTORY_ALL, &inv));
     for (int32_t i = 0; status == ADMIN_OK && i < inv.partitions_count; i++) {
         const struct inventory_partition *p = &inv.partitions[i];
         struct broker_list replicas = BROKER_LIST(p->info, replicas);
@@ -197,6 +199,12 @@ int moves_set_factor(struct admin *a, const char *topic, int32_t factor, bool mi
     return moves_run(a, &goal);
 }
 
+bool moves_can_set_factor(struct admin *a, const char *topic, int32_t factor)
+{
+    const struct move_goal goal = factor_goal(a, topic, factor, true);
+    return moves_can_plan(a, &goal);
+}
+
 int moves_start_factor(struct admin *a, const char *topic, int32_t factor, bool dry_run, bool *needed)
 {
     struct move_goal goal = factor_goal(a, topic, factor, dry_run);
@@ -268,7 +276,7 @@ static int steer(struct admin *a, enum move_plan_action action)
     bool changed;
     int status = moves_request(a, action, &request);
     if (status == ADMIN_OK)
-        status = moves_describe(a, MOVES_ALL, &all);
+        status = admin_report(a, moves_describe(a, ADMIN_NEEDED, MOVES_ALL, &all));
     if (status != ADMIN_OK)
         return status;
     if (!moves_active(&all) && all.others_total > 0 && all.moves_count > 0)

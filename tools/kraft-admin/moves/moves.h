@@ -41,6 +41,8 @@ int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_mo
 // plan.
 const struct planner_input *moves_try(struct admin *a, const struct inventory *inv,
                                       const struct move_goal *goal);
+// Whether moves_plan would find a complete plan that fits the disks. It prints and changes nothing.
+bool moves_can_plan(struct admin *a, const struct move_goal *goal);
 void moves_print_plan(json_t *report, bool with_moves);
 
 // moves.c: fills a request with the action and with --throttle and --concurrency.
@@ -54,13 +56,15 @@ int moves_set_factor(struct admin *a, const char *topic, int32_t factor, bool mi
 // Only plans, and submits unless `dry_run`. *needed: some partition has to move. The caller orders
 // min.insync.replicas.
 int moves_start_factor(struct admin *a, const char *topic, int32_t factor, bool dry_run, bool *needed);
+bool moves_can_set_factor(struct admin *a, const char *topic, int32_t factor); // moves_can_plan for that
 
 // moves_progress.c
 enum moves_scope {
     MOVES_OF_PLAN,
     MOVES_ALL // also those that are not part of it, such as another tool's
 };
-int moves_describe(struct admin *a, enum moves_scope scope, struct kp_describe_move_plan_response *out);
+struct admin_result moves_describe(struct admin *a, struct admin_patience patience, enum moves_scope scope,
+                                   struct kp_describe_move_plan_response *out);
 // The status of the moves, after they have ended if `wait` is set. Waiting for a plan that is cancelled
 // fails. The caller frees *out, which is NULL if the status could not be read.
 int moves_status(struct admin *a, enum moves_scope scope, bool wait, json_t **out);

@@ -87,20 +87,21 @@ static void set_room(struct draft *d, struct planner_broker *brokers)
 }
 
 // A partition that is being reassigned counts as having arrived.
-static int make_input(struct draft *d)
+static struct admin_result make_input(struct draft *d)
 {
     const struct inventory *inv = &d->inventory;
     const struct move_goal *goal = d->goal;
     struct arena *arena = &d->a->arena;
     for (int32_t i = 0; i < goal->drain.count; i++)
         if (!inventory_broker(inv, goal->drain.ids[i]))
-            return admin_refused(d->a,
+            return admin_failure(d->a,
                                  "broker %d is not registered and holds no replicas; 'kraft-admin brokers "
                                  "list' shows the brokers",
                                  goal->drain.ids[i]);
     d->chosen = goal->topic ? inventory_partition(inv, slice_str(goal->topic), 0) : inv->partitions;
     if (!d->chosen)
-        return admin_refusal(d->a, slice_str(goal->topic), KE_UNKNOWN_TOPIC_OR_PARTITION, SLICE_NULL);
+        return admin_failure_of_refusal(d->a, slice_str(goal->topic), KE_UNKNOWN_TOPIC_OR_PARTITION,
+                                        SLICE_NULL);
     int32_t count = goal->topic ? d->chosen->topic->partitions_count : inv->partitions_count;
     struct planner_broker *brokers = arena_alloc(arena, (size_t)inv->brokers_count * sizeof *brokers + 1);
     struct planner_partition *partitions = arena_alloc(arena, (size_t)count * sizeof *partitions + 1);
@@ -122,12 +123,12 @@ static int make_input(struct draft *d)
                                                                      BROKER_LIST(p->info, removing)),
                                        .isr = BROKER_LIST(p->info, isr)};
         if (partitions[i].replicas.count == 0)
-            return admin_refused(d->a, SLICE_FMT "-%d is being reassigned to no replicas; cancel that first",
+            return admin_failure(d->a, SLICE_FMT "-%d is being reassigned to no replicas; cancel that first",
                                  SLICE_ARG(p->topic->name), p->info->partition_index);
     }
     d->input = (struct planner_input){brokers, inv->brokers_count, partitions,
                                       count,   goal->scope,        goal->allow_fewer_racks};
-    return ADMIN_OK;
+    return ADMIN_SUCCESS;
 }
 
 // Fills in the targets without the planner.
@@ -444,11 +445,11 @@ int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_mo
                json_t *report)
 {
     struct draft d = {.a = a, .goal = goal};
-    int status = inventory_read(a, NULL, INVENTORY_ALL, &d.inventory);
+    int status = admin_report(a, inventory_read(a, ADMIN_NEEDED, NULL, INVENTORY_ALL, &d.inventory));
     if (status != ADMIN_OK)
         return status;
-    inventory_measure(a, &d.inventory);
-    status = make_input(&d);
+    inventory_measure(a, ADMIN_NEEDED, &d.inventory);
+    status = admin_report(d.a, make_input(&d));
     if (status == ADMIN_OK && goal->target.count > 0)
         status = take_target(&d);
     if (status != ADMIN_OK)
@@ -477,15 +478,21 @@ int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_mo
     return status;
 }
 
+bool moves_can_plan(struct admin *a, const struct move_goal *goal)
+{
+    struct draft d = {.a = a, .goal = goal};
+    if (inventory_read(a, ADMIN_OPTIONAL, NULL, INVENTORY_ALL, &d.inventory).failed)
+        return false;
+    inventory_measure(a, ADMIN_OPTIONAL, &d.inventory);
+    return !make_input(&d).failed && run_planner(&d) && !place_copies(&d, d.forecasts);
+}
+
 const struct planner_input *moves_try(struct admin *a, const struct inventory *inv,
                                       const struct move_goal *goal)
 {
     struct draft d = {.a = a, .goal = goal, .inventory = *inv};
-    bool muted = a->muted;
-    a->muted = true;
-    int status = make_input(&d);
-    a->muted = muted;
-    if (status != ADMIN_OK)
+    struct admin_result result = make_input(&d);
+    if (result.failed)
         return NULL;
     (void)run_planner(&d);
     return arena_dup(&a->arena, &d.input, sizeof d.input);

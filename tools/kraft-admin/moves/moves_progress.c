@@ -353,13 +353,14 @@ static void await_end(struct admin *a, enum moves_scope scope, bool of_plan, int
     a->arena = kept;
 }
 
-int moves_describe(struct admin *a, enum moves_scope scope, plan_status *out)
+struct admin_result moves_describe(struct admin *a, struct admin_patience patience, enum moves_scope scope,
+                                   plan_status *out)
 {
     struct kp_describe_move_plan_request q = question(scope);
-    int status = admin_call_controller(a, KP_API_DESCRIBE_MOVE_PLAN, &q, out);
-    return status == ADMIN_OK && out->error_code
-               ? admin_refusal(a, SLICE_LIT("plan"), out->error_code, out->error_message)
-               : status;
+    struct admin_result result = admin_call_controller(a, patience, KP_API_DESCRIBE_MOVE_PLAN, &q, out);
+    return !result.failed && out->error_code
+               ? admin_failure_of_refusal(a, SLICE_LIT("plan"), out->error_code, out->error_message)
+               : result;
 }
 
 int moves_status(struct admin *a, enum moves_scope scope, bool wait, json_t **out)
@@ -368,7 +369,7 @@ int moves_status(struct admin *a, enum moves_scope scope, bool wait, json_t **ou
     int status;
     bool was_active = false, was_cancelled = false;
     int64_t began_ms = kclient_now_ms();
-    while ((status = moves_describe(a, scope, &plan)) == ADMIN_OK) {
+    while ((status = admin_report(a, moves_describe(a, ADMIN_NEEDED, scope, &plan))) == ADMIN_OK) {
         was_cancelled = was_active && plan.state == MOVE_PLAN_CANCELLED;
         was_active = moves_active(&plan);
         if (!wait || was_cancelled || !is_moving(&plan) || !may_wait(a, began_ms))

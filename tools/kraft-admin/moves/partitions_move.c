@@ -50,7 +50,7 @@ static int move_to_brokers(struct admin *a, const char *topic, partition_id inde
     struct inventory inv;
     if (!admin_need(a, "to") || brokers_read_ids(a, "from", &from) || brokers_read_ids(a, "to", &to))
         return ADMIN_USAGE;
-    int status = inventory_read(a, topic, INVENTORY_ALL, &inv);
+    int status = admin_report(a, inventory_read(a, ADMIN_NEEDED, topic, INVENTORY_ALL, &inv));
     if (status != ADMIN_OK)
         return status;
     const struct inventory_partition *p = inventory_partition(&inv, slice_str(topic), index);
@@ -84,7 +84,7 @@ static int move_to_directory(struct admin *a, const char *topic, partition_id in
         return admin_usage(
             a,
             "the broker config replica.alter.log.dirs.io.max.bytes.per.second throttles moves between disks");
-    int status = disks_read(a, broker, &d);
+    int status = admin_report(a, disks_read(a, broker, &d));
     if (status != ADMIN_OK)
         return status;
     struct disk_replica *replica = disks_replica(&d, topic, index);

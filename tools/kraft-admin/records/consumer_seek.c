@@ -57,7 +57,7 @@ static int ask_offsets(struct consumer *c, int32_t only, int64_t place, struct p
         }
         if (!admin_retry(c->a, &since))
             return rc;
-        if (no_quorum_ends_retries(c->a, since))
+        if (no_quorum_ends_retries(c->a, ADMIN_NEEDED, since))
             return rc ? rc : ERR_AGAIN;
     }
 }

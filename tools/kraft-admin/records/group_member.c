@@ -16,7 +16,7 @@
 int member_open(struct group_member *m, struct admin *a, json_t *subscribed)
 {
     *m = (struct group_member){.subscribed = subscribed, .id = json_string(""), .generation = -1};
-    return group_open(&m->client, a);
+    return admin_report(a, group_open(&m->client, a));
 }
 
 void member_close(struct group_member *m)
@@ -42,7 +42,8 @@ static int call(struct group_member *m, int api_key, int version, json_t *reques
                         json_integer(m->generation));
     m->client.extra_wait_ms =
         api_key == KP_API_JOIN_GROUP || api_key == KP_API_SYNC_GROUP ? REBALANCE_TIMEOUT_MS : 0;
-    int status = group_call(&m->client, api_key, version, request, response), error = group_error(*response);
+    int status = admin_report(m->client.a, group_call(&m->client, api_key, version, request, response)),
+        error = group_error(*response);
     m->client.extra_wait_ms = 0;
     if (error == KE_UNKNOWN_MEMBER_ID)
         json_string_set(m->id, "");
@@ -51,7 +52,7 @@ static int call(struct group_member *m, int api_key, int version, json_t *reques
     bool rejoin = error == KE_UNKNOWN_MEMBER_ID || error == KE_MEMBER_ID_REQUIRED ||
                   error == KE_ILLEGAL_GENERATION || error == KE_REBALANCE_IN_PROGRESS;
     m->rebalancing |= rejoin;
-    return status || rejoin ? status : group_check(&m->client, *response);
+    return status || rejoin ? status : admin_report(m->client.a, group_check(&m->client, *response));
 }
 
 // ---- the range assignor
@@ -93,7 +94,7 @@ static int assign(struct group_member *m, const json_t *joined, json_t *assignme
     struct group_client *g = &m->client;
     json_t *existing, *member;
     collect_subscriptions(m, joined);
-    int status = group_partitions(g, m->topics, &existing);
+    int status = admin_report(g->a, group_partitions(g, m->topics, &existing));
     m->partitions = json_object_size(existing);
     for (void *it = json_object_iter(m->topics); it; it = json_object_iter_next(m->topics, it)) {
         const json_t *row = json_object_iter_value(it);
@@ -175,7 +176,7 @@ static int find_positions(struct group_client *g, json_t *table, int64_t place, 
     json_t *committed;
     int status = group_committed_epochs(g, &committed);
     for (size_t i = 0; status == ADMIN_OK && i < sizeof queries / sizeof *queries; i++)
-        status = group_list_offsets(g, table, &queries[i]);
+        status = admin_report(g->a, group_list_offsets(g, table, &queries[i]));
     for (void *it = json_object_iter(table); it && status == ADMIN_OK; it = json_object_iter_next(table, it))
         resume(g, json_object_iter_value(it), json_object_get(committed, json_object_iter_key(it)));
     return status;
@@ -228,7 +229,9 @@ int member_heartbeat(struct group_member *m)
     int status = call(m, KP_API_HEARTBEAT, HEARTBEAT_VERSION, json_object(), &r);
     if (status || !m->topics)
         return status;
-    status = group_partitions(&m->client, m->topics, &existing); // new partitions are the leader's to notice
+    status =
+        admin_report(m->client.a, group_partitions(&m->client, m->topics,
+                                                   &existing)); // new partitions are the leader's to notice
     m->rebalancing |= json_object_size(existing) != m->partitions;
     return status;
 }

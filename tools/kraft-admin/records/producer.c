@@ -283,13 +283,11 @@ static void check_request_limit(struct producer *p, int32_t leader)
     }
     struct errmsg lost = a->err;
     struct slice text;
-    bool muted = a->muted;
-    a->muted = true;
-    int status = configs_value(a, CONFIG_RESOURCE_BROKER, arena_printf(&a->arena, "%d", leader),
-                               "socket.request.max.bytes", &text);
-    a->muted = muted;
+    struct admin_result result =
+        configs_value(a, ADMIN_OPTIONAL, CONFIG_RESOURCE_BROKER, arena_printf(&a->arena, "%d", leader),
+                      "socket.request.max.bytes", &text);
     a->err = lost;
-    if (largest && status == ADMIN_OK && config_read_long(text, &limit) && bytes > limit)
+    if (largest && !result.failed && config_read_long(text, &limit) && bytes > limit)
         take_result(
             p, largest, KE_MESSAGE_TOO_LARGE,
             slice_str(arena_printf(
@@ -499,7 +497,7 @@ static int create_topic(struct producer *p)
 
 static int find_topic(struct producer *p, struct kp_metadata_response *m)
 {
-    int status = admin_metadata(p->a, p->topic, m);
+    int status = admin_report(p->a, admin_metadata(p->a, ADMIN_NEEDED, p->topic, m));
     if (status != ADMIN_OK && m->topics_count == 1 &&
         m->topics[0].error_code == KE_UNKNOWN_TOPIC_OR_PARTITION && strcmp(p->a->verb, "produce") == 0)
         (void)admin_refused(

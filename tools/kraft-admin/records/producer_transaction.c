@@ -9,34 +9,35 @@
 #define END_TXN_VERSION 3
 
 // The request has the producer's identity and one more field.
-static int call(struct producer_transaction *t, int api_key, int version, const char *field, json_t *value,
-                json_t **response)
+static struct admin_result call(struct producer_transaction *t, struct admin_patience patience, int api_key,
+                                int version, const char *field, json_t *value, json_t **response)
 {
     json_t *request = json_pack("{s:s, s:I, s:i, s:o}", "transactionalId", t->client.id, "producerId",
                                 (json_int_t)t->producer_id, "producerEpoch", t->producer_epoch, field, value);
-    int status = group_call(&t->client, api_key, version, request, response);
-    return status ? status : group_check(&t->client, *response);
+    t->client.patience = patience;
+    struct admin_result result = group_call(&t->client, api_key, version, request, response);
+    return result.failed ? result : group_check(&t->client, *response);
 }
 
 // The coordinator grants it once every partition has the marker of the last transaction.
-static int take_epoch(struct producer_transaction *t)
+static struct admin_result take_epoch(struct producer_transaction *t, struct admin_patience patience)
 {
     json_t *r;
-    int status = call(t, KP_API_INIT_PRODUCER_ID, INIT_PRODUCER_ID_VERSION, "transactionTimeoutMs",
-                      json_integer(t->timeout_ms), &r);
+    struct admin_result result = call(t, patience, KP_API_INIT_PRODUCER_ID, INIT_PRODUCER_ID_VERSION,
+                                      "transactionTimeoutMs", json_integer(t->timeout_ms), &r);
     t->producer_id = field_number(r, "producerId");
     t->producer_epoch = (int16_t)field_number(r, "producerEpoch");
-    return status;
+    return result;
 }
 
 int producer_transaction_open(struct producer_transaction *t, struct admin *a, const char *id,
                               int32_t timeout_ms)
 {
     *t = (struct producer_transaction){.timeout_ms = timeout_ms, .producer_id = -1, .producer_epoch = -1};
-    int status = group_open(&t->client, a);
+    int status = admin_report(a, group_open(&t->client, a));
     t->client.id = id;
     t->client.transactional = true;
-    return status ? status : take_epoch(t);
+    return status ? status : admin_report(t->client.a, take_epoch(t, ADMIN_NEEDED));
 }
 
 int producer_transaction_add(struct producer_transaction *t, const char *topic, int32_t partition)
@@ -49,9 +50,9 @@ int producer_transaction_add(struct producer_transaction *t, const char *topic, 
     group_hold(&t->client, q);
     int64_t since = 0;
     for (;;) {
-        int status =
-            group_call(&t->client, KP_API_ADD_PARTITIONS_TO_TXN, ADD_PARTITIONS_VERSION, json_incref(q), &r);
-        if (status || (status = group_check(&t->client, r)))
+        int status = admin_report(t->client.a, group_call(&t->client, KP_API_ADD_PARTITIONS_TO_TXN,
+                                                          ADD_PARTITIONS_VERSION, json_incref(q), &r));
+        if (status || (status = admin_report(t->client.a, group_check(&t->client, r))))
             return status;
         // group_call and group_check see only fields named errorCode.
         json_t *row = field_at(field_at(r, "resultsByTopicV3AndBelow", 0), "resultsByPartition", 0);
@@ -91,18 +92,17 @@ int producer_transaction_end(struct producer_transaction *t, int status)
 {
     if (t->begun_ms == 0)
         return status;
-    struct admin *a = t->client.a;
-    bool commit = status == ADMIN_OK, muted = a->muted;
+    bool commit = status == ADMIN_OK; // otherwise the failure that causes the abort has been reported
     json_t *r;
-    a->muted = muted || !commit;
-    int ended = call(t, KP_API_END_TXN, END_TXN_VERSION, "committed", json_boolean(commit), &r);
-    a->muted = true;
-    if (ended == ADMIN_OK)
-        (void)take_epoch(t); // so that the next reader sees the outcome
-    a->muted = muted;
-    if (status || ended)
+    struct admin_result ended = call(t, commit ? ADMIN_NEEDED : ADMIN_OPTIONAL, KP_API_END_TXN,
+                                     END_TXN_VERSION, "committed", json_boolean(commit), &r);
+    if (commit)
+        status = admin_report(t->client.a, ended);
+    if (!ended.failed)
+        (void)take_epoch(t, ADMIN_OPTIONAL); // so that the next reader sees the outcome
+    if (status != ADMIN_OK)
         explain_failure(t, commit, r);
-    return status ? status : ended;
+    return status;
 }
 
 void producer_transaction_close(struct producer_transaction *t)

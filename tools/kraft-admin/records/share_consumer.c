@@ -73,8 +73,9 @@ static int heartbeat(struct share_consumer *s)
 {
     struct group_client *g = &s->group;
     json_t *r;
-    int status = group_call_if_served(g, KP_API_SHARE_GROUP_HEARTBEAT, SHARE_GROUP_HEARTBEAT_VERSION,
-                                      heartbeat_request(s, s->member_epoch), &r);
+    int status = admin_report(g->a, group_call_if_served(g, KP_API_SHARE_GROUP_HEARTBEAT,
+                                                         SHARE_GROUP_HEARTBEAT_VERSION,
+                                                         heartbeat_request(s, s->member_epoch), &r));
     if (status || !r)
         return status
                    ? status
@@ -86,7 +87,7 @@ static int heartbeat(struct share_consumer *s)
         return ADMIN_OK;
     }
     if (error)
-        return group_check(g, r);
+        return admin_report(g->a, group_check(g, r));
     s->member_epoch = field_number(r, "memberEpoch");
     s->heartbeat_due_ms = kclient_now_ms() + field_number(r, "heartbeatIntervalMs");
     if (json_is_object(json_object_get(r, "assignment")))
@@ -377,7 +378,7 @@ static int is_drained(struct share_consumer *s, bool *drained)
     json_t *offsets, *partitions, *topic = group_hold(&s->group, json_object());
     (void)group_row(topic, s->c->topics->name, 0);
     int status = share_group_offsets(&s->group, &offsets);
-    if (status || (status = group_partitions(&s->group, topic, &partitions)))
+    if (status || (status = admin_report(s->group.a, group_partitions(&s->group, topic, &partitions))))
         return status;
     *drained = true;
     for (void *it = json_object_iter(partitions); it; it = json_object_iter_next(partitions, it))
@@ -422,7 +423,7 @@ static int draw_member_id(struct share_consumer *s)
 int share_consumer_run(struct consumer *c)
 {
     struct share_consumer s = {.c = c};
-    int status = group_open(&s.group, c->a);
+    int status = admin_report(c->a, group_open(&s.group, c->a));
     s.group.id = args_value(&c->a->args, "share-group");
     if (status == ADMIN_OK)
         status = draw_member_id(&s);

@@ -82,14 +82,14 @@ static int print(struct admin *a, struct acl_list *list, int status)
     return status;
 }
 
-static int refusal(struct admin *a, int16_t code, struct slice message)
+static struct admin_result refusal(struct admin *a, int16_t code, struct slice message)
 {
     if (code == KE_SECURITY_DISABLED)
         message = SLICE_LIT("ACLs are off. Set authorizer.class.name on every node.");
-    return admin_refusal(a, SLICE_LIT("ACLs"), code, message);
+    return admin_failure_of_refusal(a, SLICE_LIT("ACLs"), code, message);
 }
 
-int acls_fetch(struct admin *a, const struct acl_list *filters, struct acl_list *out)
+struct admin_result acls_fetch(struct admin *a, const struct acl_list *filters, struct acl_list *out)
 {
     *out = (struct acl_list){0};
     for (int32_t f = 0; f < filters->count; f++) {
@@ -97,7 +97,7 @@ int acls_fetch(struct admin *a, const struct acl_list *filters, struct acl_list 
         struct kp_describe_acls_response r;
         int err = admin_call(a, KP_API_DESCRIBE_ACLS, &q, &r);
         if (err)
-            return admin_failed(a, err);
+            return admin_failure_of_call(a, err);
         if (r.error_code)
             return refusal(a, r.error_code, r.error_message);
         for (int32_t i = 0; i < r.resources_count; i++)
@@ -105,14 +105,14 @@ int acls_fetch(struct admin *a, const struct acl_list *filters, struct acl_list 
                 acls_append(a, out, &ACL_OF(&r.resources[i], &r.resources[i].acls[k]));
     }
     acls_sort_unique(out);
-    return ADMIN_OK;
+    return ADMIN_SUCCESS;
 }
 
 static int acls_list(struct admin *a)
 {
     struct acl_list filters, found = {0};
     int status = acls_from_options(a, &filters);
-    status = status ? status : acls_fetch(a, &filters, &found);
+    status = status ? status : admin_report(a, acls_fetch(a, &filters, &found));
     return print(a, &found, status);
 }
 
@@ -177,7 +177,7 @@ int acls_create(struct admin *a, const struct acl_list *wanted, struct acl_list 
         if (r.results[i].error_code == KE_NONE)
             acls_append(a, added, &wanted->items[i]);
         else if (status == ADMIN_OK)
-            status = refusal(a, r.results[i].error_code, r.results[i].error_message);
+            status = admin_report(a, refusal(a, r.results[i].error_code, r.results[i].error_message));
     }
     return status;
 }
@@ -185,7 +185,7 @@ int acls_create(struct admin *a, const struct acl_list *wanted, struct acl_list 
 static int preview_addition(struct admin *a, struct acl_list *wanted)
 {
     acls_try_create(a, wanted);
-    int status = acls_fetch(a, wanted, &(struct acl_list){0}); // fails if ACLs are off
+    int status = admin_report(a, acls_fetch(a, wanted, &(struct acl_list){0})); // fails if ACLs are off
     if (status != ADMIN_OK || (status = trial_run(a)) != ADMIN_OK)
         return status;
     if (!a->json)
@@ -234,7 +234,7 @@ int acls_delete(struct admin *a, const struct acl_list *filters, struct acl_list
     for (int32_t i = 0; i < r.filter_results_count; i++) {
         const struct kp_delete_acls_response_delete_acls_filter_result *f = &r.filter_results[i];
         if (f->error_code != KE_NONE && status == ADMIN_OK)
-            status = refusal(a, f->error_code, f->error_message);
+            status = admin_report(a, refusal(a, f->error_code, f->error_message));
         for (int32_t k = 0; k < f->matching_acls_count; k++)
             acls_append(a, removed, &ACL_OF(&f->matching_acls[k], &f->matching_acls[k]));
     }
@@ -252,9 +252,7 @@ static struct acl_removal removal_of(struct admin *a, struct acl_list *removed, 
     if (removed->count == 0 || fallback == ACL_DEFAULT_DENIES)
         return (struct acl_removal){ACL_DEFAULT_DENIES};
     acls_sort_unique(removed);
-    a->muted = true;
     (void)acls_fetch(a, &(struct acl_list){&any, 1}, &all);
-    a->muted = false;
     for (int32_t i = 0; i < all.count; i++)
         if (!bsearch(&all.items[i], removed->items, (size_t)removed->count, sizeof any, compare))
             acls_append(a, &kept, &all.items[i]);
@@ -266,7 +264,7 @@ static int preview_removal(struct admin *a, const struct acl_list *filters)
     struct acl_list found;
     acls_try_delete(a, filters);
     int status = trial_run(a);
-    status = status ? status : acls_fetch(a, filters, &found);
+    status = status ? status : admin_report(a, acls_fetch(a, filters, &found));
     if (status != ADMIN_OK)
         return status;
     const struct acl_removal removal = removal_of(a, &found, acls_fetch_default(a));

@@ -26,7 +26,7 @@ struct acl_list {
 // One filter for each combination of the resources, principals, hosts and operations on the command line.
 int acls_from_options(struct admin *a, struct acl_list *out);
 // The cluster's ACLs that match any of the filters, sorted.
-int acls_fetch(struct admin *a, const struct acl_list *filters, struct acl_list *out);
+struct admin_result acls_fetch(struct admin *a, const struct acl_list *filters, struct acl_list *out);
 // Both append what they have done to the last list, also if a part was refused.
 int acls_create(struct admin *a, const struct acl_list *wanted, struct acl_list *added);
 int acls_delete(struct admin *a, const struct acl_list *filters, struct acl_list *removed);

@@ -8,13 +8,13 @@
 #include "core/security/authorizer.h"
 #include "tools/kraft-admin/security/acls.h"
 
-static int fetch_settings(struct admin *a, struct authorizer *out)
+static struct admin_result fetch_settings(struct admin *a, struct authorizer *out)
 {
     int err = kclient_refresh(a->client, &a->err);
     if (err)
-        return admin_failed(a, err);
+        return admin_failure_of_call(a, err);
     if (a->client->brokers_count == 0)
-        return admin_refused(a, "the cluster has no live broker");
+        return admin_failure(a, "the cluster has no live broker");
     node_id broker = a->client->brokers[0].id;
     struct slice keys[] = {SLICE_LIT("super.users"), SLICE_LIT("allow.everyone.if.no.acl.found")};
     struct kp_describe_configs_request_describe_configs_resource resource = {
@@ -26,33 +26,31 @@ static int fetch_settings(struct admin *a, struct authorizer *out)
     struct kp_describe_configs_response r;
     err = admin_call_node(a, broker, KP_API_DESCRIBE_CONFIGS, -1, &q, &r);
     if (err)
-        return admin_failed(a, err);
+        return admin_failure_of_call(a, err);
     if (r.results_count != 1)
-        return admin_refused(a, "broker %d did not describe its configs", broker);
+        return admin_failure(a, "broker %d did not describe its configs", broker);
     if (r.results->error_code)
-        return admin_refusal(a, SLICE_LIT("broker configs"), r.results->error_code, r.results->error_message);
+        return admin_failure_of_refusal(a, SLICE_LIT("broker configs"), r.results->error_code,
+                                        r.results->error_message);
     for (int32_t i = 0; i < r.results->configs_count; i++) {
         struct slice name = r.results->configs[i].name;
         struct slice value = r.results->configs[i].value;
         if (slice_is_null(value)) // as Apache Kafka does
-            return admin_refused(a, "broker %d hides " SLICE_FMT ", which the decision depends on", broker,
+            return admin_failure(a, "broker %d hides " SLICE_FMT ", which the decision depends on", broker,
                                  SLICE_ARG(name));
         if (slice_equal(name, keys[0]))
             out->super_users = value;
         else
             (void)config_read_bool(value, &out->allow_if_no_acl);
     }
-    return ADMIN_OK;
+    return ADMIN_SUCCESS;
 }
 
 enum acl_default acls_fetch_default(struct admin *a)
 {
     struct authorizer settings = {0};
-    bool muted = a->muted;
-    a->muted = true;
-    int status = fetch_settings(a, &settings);
-    a->muted = muted;
-    if (status != ADMIN_OK)
+    struct admin_result result = fetch_settings(a, &settings);
+    if (result.failed)
         return ACL_DEFAULT_UNKNOWN;
     return settings.allow_if_no_acl ? ACL_DEFAULT_ALLOWS : ACL_DEFAULT_DENIES;
 }
@@ -137,7 +135,7 @@ int acls_explain(struct admin *a)
     int status = acls_from_options(a, &questions);
     for (int32_t i = 0; status == ADMIN_OK && i < questions.count; i++)
         status = check_question(a, &questions.items[i]);
-    status = status ? status : fetch_settings(a, &authorizer);
+    status = status ? status : admin_report(a, fetch_settings(a, &authorizer));
     json_t *answers = json_array();
     for (int32_t i = 0; status == ADMIN_OK && i < questions.count; i++) {
         const struct image_acl *q = &questions.items[i];
@@ -147,7 +145,7 @@ int acls_explain(struct admin *a)
                                      .operation = ACL_OPERATION_ANY,
                                      .permission = ACL_PERMISSION_ANY};
         struct acl_list acls;
-        status = acls_fetch(a, &(struct acl_list){&covering, 1}, &acls);
+        status = admin_report(a, acls_fetch(a, &(struct acl_list){&covering, 1}, &acls));
         if (status == ADMIN_OK)
             json_array_append_new(answers, explain(&authorizer, q, &acls));
     }

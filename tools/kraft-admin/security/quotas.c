@@ -48,8 +48,8 @@ static int read_entity(struct admin *a, bool required, quota_alteration *out)
     return ADMIN_OK;
 }
 
-static int describe(struct admin *a, const quota_alteration *filter, bool strict,
-                    struct kp_describe_client_quotas_response *r)
+static struct admin_result describe(struct admin *a, const quota_alteration *filter, bool strict,
+                                    struct kp_describe_client_quotas_response *r)
 {
     struct kp_describe_client_quotas_request_component_data components[TYPES] = {0};
     struct kp_describe_client_quotas_request q = {
@@ -62,8 +62,9 @@ static int describe(struct admin *a, const quota_alteration *filter, bool strict
     }
     int rc = admin_call(a, KP_API_DESCRIBE_CLIENT_QUOTAS, &q, r);
     if (rc)
-        return admin_failed(a, rc);
-    return r->error_code ? admin_refusal(a, SLICE_LIT("quotas"), r->error_code, r->error_message) : ADMIN_OK;
+        return admin_failure_of_call(a, rc);
+    return r->error_code ? admin_failure_of_refusal(a, SLICE_LIT("quotas"), r->error_code, r->error_message)
+                         : ADMIN_SUCCESS;
 }
 
 struct slice quotas_name_of(const listed_entity *e, const char *type)
@@ -108,16 +109,16 @@ static void add_rows(json_t *rows, const listed_entity *e)
     }
 }
 
-static int describe_sorted(struct admin *a, const quota_alteration *filter,
-                           struct kp_describe_client_quotas_response *r)
+static struct admin_result describe_sorted(struct admin *a, const quota_alteration *filter,
+                                           struct kp_describe_client_quotas_response *r)
 {
-    int status = describe(a, filter, false, r);
-    if (status == ADMIN_OK && r->entries_count > 0)
+    struct admin_result result = describe(a, filter, false, r);
+    if (!result.failed && r->entries_count > 0)
         qsort(r->entries, (size_t)r->entries_count, sizeof *r->entries, by_precedence);
-    return status;
+    return result;
 }
 
-int quotas_describe_all(struct admin *a, struct kp_describe_client_quotas_response *r)
+struct admin_result quotas_describe_all(struct admin *a, struct kp_describe_client_quotas_response *r)
 {
     return describe_sorted(a, &(quota_alteration){0}, r);
 }
@@ -134,7 +135,7 @@ static int quotas_list(struct admin *a)
     struct kp_describe_client_quotas_response r;
     int status = read_entity(a, false, &filter);
     if (status == ADMIN_OK)
-        status = describe_sorted(a, &filter, &r);
+        status = admin_report(a, describe_sorted(a, &filter, &r));
     if (status != ADMIN_OK)
         return status;
     json_t *rows = json_array();
@@ -241,12 +242,9 @@ static int quotas_remove(struct admin *a)
         return status;
     // Named quotas can be removed without the right to list them.
     bool named = args_flag(&a->args, "quota");
-    bool muted = a->muted;
-    a->muted |= named;
-    status = describe(a, &change, true, &r);
-    a->muted = muted;
-    if (status != ADMIN_OK && !named)
-        return status;
+    struct admin_result listed = describe(a, &change, true, &r);
+    if (listed.failed && !named)
+        return admin_report(a, listed);
     for (const char *key; (key = args_each(&a->args, "quota", &next)) != NULL;)
         change.ops[change.ops_count++].key = slice_str(key);
     for (int32_t i = 0;
@@ -254,7 +252,7 @@ static int quotas_remove(struct admin *a)
         change.ops[change.ops_count++].key = r.entries[0].values[i].key;
     for (int32_t i = 0; i < change.ops_count; i++)
         change.ops[i].remove = true;
-    return change.ops_count > 0 ? alter(a, &change, status == ADMIN_OK ? &r : NULL, &view)
+    return change.ops_count > 0 ? alter(a, &change, listed.failed ? NULL : &r, &view)
                                 : admin_refused(a, "this entity has no quotas; see kraft-admin quotas list");
 }
 

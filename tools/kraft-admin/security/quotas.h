@@ -11,9 +11,9 @@
 
 typedef struct kp_alter_client_quotas_request_entry_data quota_alteration;
 
-// Both give ADMIN_OK or an exit code. The entities come in their order of precedence.
-int quotas_describe_all(struct admin *a, struct kp_describe_client_quotas_response *r);
-int quotas_send(struct admin *a, quota_alteration *change, bool validate_only);
+// The entities come in their order of precedence.
+struct admin_result quotas_describe_all(struct admin *a, struct kp_describe_client_quotas_response *r);
+int quotas_send(struct admin *a, quota_alteration *change, bool validate_only); // ADMIN_OK or an exit code
 // Warns of each part of the entity that can match nothing.
 void quotas_warn_if_void(struct admin *a, const quota_alteration *change);
 

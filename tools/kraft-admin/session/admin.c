@@ -13,31 +13,25 @@
 #include "core/base/strbuf.h"
 #include "core/protocol/gen/metadata_request.h"
 #include "tools/cli/terminal.h"
-#include "tools/kraft-admin/session/names.h"
 #include "tools/kraft-admin/session/no_quorum.h"
-#include "tools/kraft-admin/session/proxy.h"
 #include "tools/kraft-admin/text/row_order.h"
 
 #define RETRY_PAUSE_MS 100
 
 static void __attribute__((format(printf, 2, 0))) say(struct admin *a, const char *fmt, va_list args)
 {
-    struct errmsg said; // an argument may point into a->said
     va_list copy;
     va_copy(copy, args);
-    size_t len = (size_t)vsnprintf(said.text, sizeof said.text, fmt, copy);
+    size_t len = (size_t)vsnprintf(NULL, 0, fmt, copy);
     va_end(copy);
-    if (!a->muted) {
-        char *text = mem_alloc(len + 1);
-        struct strbuf shown = {0};
-        (void)vsnprintf(text, len + 1, fmt, args);
-        terminal_escape(&shown, slice_of(text, len), "\n\t");
-        fflush(stdout);
-        fprintf(stderr, "kraft-admin %s: %s\n", a->verb, strbuf_text(&shown));
-        strbuf_fini(&shown);
-        mem_free(text);
-    }
-    a->said = said;
+    char *text = mem_alloc(len + 1);
+    struct strbuf shown = {0};
+    (void)vsnprintf(text, len + 1, fmt, args);
+    terminal_escape(&shown, slice_of(text, len), "\n\t");
+    fflush(stdout);
+    fprintf(stderr, "kraft-admin %s: %s\n", a->verb, strbuf_text(&shown));
+    strbuf_fini(&shown);
+    mem_free(text);
 }
 
 bool admin_is_dry(const struct admin *a)
@@ -64,14 +58,22 @@ bool admin_confirm(struct admin *a, const char *fmt, ...)
            (strcasecmp(answer, "y\n") == 0 || strcasecmp(answer, "yes\n") == 0);
 }
 
+void admin_notice(struct admin *a, struct admin_patience patience, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    if (!patience.is_optional)
+        say(a, fmt, args);
+    va_end(args);
+}
+
 int admin_usage(struct admin *a, const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
     say(a, fmt, args);
     va_end(args);
-    if (!a->muted)
-        fprintf(stderr, "Run 'kraft-admin %s --help' for usage.\n", a->verb);
+    fprintf(stderr, "Run 'kraft-admin %s --help' for usage.\n", a->verb);
     return ADMIN_USAGE;
 }
 
@@ -86,43 +88,12 @@ int admin_refused(struct admin *a, const char *fmt, ...)
 
 int admin_failed(struct admin *a, int err)
 {
-    if (err == ERR_RESET && a->client)
-        (void)proxy_explain(a->client, &a->err);
-    (void)admin_refused(a, "%s", a->err.text[0] ? a->err.text : err_text(err));
-    switch (err) {
-    case ERR_RESOLVE:
-    case ERR_REFUSED:
-    case ERR_RESET:
-    case ERR_TIMEOUT:
-    case ERR_IO:
-        return ADMIN_UNREACHABLE;
-    default:
-        return ADMIN_REFUSED;
-    }
-}
-
-// Whether a change that was made would make its own repetition fail so.
-static bool may_be_own_effect(int error)
-{
-    return error == KE_TOPIC_ALREADY_EXISTS || error == KE_UNKNOWN_TOPIC_OR_PARTITION ||
-           error == KE_INVALID_PARTITIONS || error == KE_DUPLICATE_RESOURCE ||
-           error == KE_RESOURCE_NOT_FOUND || error == KE_DUPLICATE_VOTER || error == KE_VOTER_NOT_FOUND ||
-           error == KE_INVALID_REQUEST;
+    return admin_report(a, admin_failure_of_call(a, err));
 }
 
 int admin_refusal(struct admin *a, struct slice subject, int error_code, struct slice message)
 {
-    struct slice text = message.len ? message : slice_str(kafka_error_text(error_code));
-    bool was_repeated = a->was_repeated; // the advice may take requests
-    const char *advice = error_code == KE_UNKNOWN_TOPIC_OR_PARTITION ? names_suggest(a, NAMES_TOPIC, subject)
-                         : error_code == KE_GROUP_ID_NOT_FOUND       ? names_suggest(a, NAMES_GROUP, subject)
-                                                                     : admin_denial(a, subject, error_code);
-    a->was_repeated = was_repeated;
-    if (was_repeated && may_be_own_effect(error_code))
-        advice = "; the request had to be sent again, so check whether the first one has taken effect";
-    text.len -= *advice && text.len > 0 && text.data[text.len - 1] == '.';
-    return admin_refused(a, SLICE_FMT ": %s: " SLICE_FMT "%s", SLICE_ARG(subject),
-                         kafka_error_name(error_code), SLICE_ARG(text), advice);
+    return admin_report(a, admin_failure_of_refusal(a, subject, error_code, message));
 }
 
 const char *admin_need(struct admin *a, const char *option)
@@ -137,12 +108,18 @@ const char *admin_need(struct admin *a, const char *option)
 
 int admin_call(struct admin *a, int api_key, const void *request, void *response)
 {
+    return admin_call_within(a, ADMIN_NEEDED, api_key, request, response);
+}
+
+int admin_call_within(struct admin *a, struct admin_patience patience, int api_key, const void *request,
+                      void *response)
+{
     struct kclient_conn *conn;
-    int rc = kclient_any(a->client, &conn, &a->err);
+    int rc = kclient_any_within(a->client, patience.limits, &conn, &a->err);
     if (rc == 0 && no_quorum_applies(conn, api_key))
-        rc = no_quorum_call(a, conn, api_key, request, response);
+        rc = no_quorum_call(a, patience, conn, api_key, request, response);
     else if (rc == 0)
-        rc = kclient_call(conn, api_key, -1, request, response, &a->arena, &a->err);
+        rc = kclient_call_within(conn, patience.limits, api_key, -1, request, response, &a->arena, &a->err);
     a->was_repeated = rc == 0 && conn->was_repeated;
     return rc;
 }
@@ -155,7 +132,8 @@ int admin_call_node(struct admin *a, node_id node, int api_key, int version, con
     return rc ? rc : kclient_call(conn, api_key, version, request, response, &a->arena, &a->err);
 }
 
-static int request_metadata(struct admin *a, const char *topic, struct kp_metadata_response *out)
+static int request_metadata(struct admin *a, struct admin_patience patience, const char *topic,
+                            struct kp_metadata_response *out)
 {
     struct kp_metadata_request q;
     struct kp_metadata_request_metadata_request_topic t;
@@ -168,22 +146,19 @@ static int request_metadata(struct admin *a, const char *topic, struct kp_metada
         q.topics = &t;
         q.topics_count = 1;
     }
-    return admin_call(a, KP_API_METADATA, &q, out);
+    return admin_call_within(a, patience, KP_API_METADATA, &q, out);
 }
 
 int admin_find_leaders(struct admin *a, const char *topic, struct kp_metadata_response *out)
 {
-    int rc = request_metadata(a, topic, out);
+    int rc = request_metadata(a, ADMIN_NEEDED, topic, out);
     if (rc)
         return rc;
     int error = out->topics_count == 1 ? out->topics[0].error_code : KE_UNKNOWN_SERVER_ERROR;
     if (error == KE_NONE)
         return kclient_refresh(a->client, &a->err);
-    bool muted = a->muted;
-    a->muted = true;
-    (void)admin_refusal(a, slice_str(topic), error, SLICE_NULL);
-    a->muted = muted;
-    a->err = a->said;
+    (void)err_set(&a->err, ERR_INVALID, "%s",
+                  admin_reason(a, admin_failure_of_refusal(a, slice_str(topic), error, SLICE_NULL)));
     if (error == KE_UNKNOWN_TOPIC_OR_PARTITION)
         return ERR_NOTFOUND;
     return error == KE_TOPIC_AUTHORIZATION_FAILED || error == KE_INVALID_TOPIC_EXCEPTION ? ERR_INVALID
@@ -192,37 +167,41 @@ int admin_find_leaders(struct admin *a, const char *topic, struct kp_metadata_re
 
 bool admin_retry(struct admin *a, int64_t *since_ms)
 {
+    return admin_retry_within(a, ADMIN_NEEDED, since_ms);
+}
+
+bool admin_retry_within(struct admin *a, struct admin_patience patience, int64_t *since_ms)
+{
     int64_t now = kclient_now_ms();
     if (*since_ms == 0)
         *since_ms = now;
     nanosleep(&(struct timespec){.tv_nsec = RETRY_PAUSE_MS * 1000000L}, NULL);
-    return now - *since_ms <= a->client->opts.timeout_ms;
+    return now - *since_ms <= kclient_timeout_ms(&a->client->opts, patience.limits);
 }
 
-bool admin_wait_for_quota(struct admin *a, int32_t throttle_ms, int64_t *since_ms)
+struct admin_result admin_wait_for_quota(struct admin *a, int32_t throttle_ms, int64_t *since_ms)
 {
     int64_t now = kclient_now_ms(), wait_ms = throttle_ms > RETRY_PAUSE_MS ? throttle_ms : RETRY_PAUSE_MS;
     if (*since_ms == 0)
         *since_ms = now;
-    if (now + wait_ms - *since_ms > a->client->opts.timeout_ms) {
-        (void)admin_refused(a, "the quota allows this in %lld s; try again then, or raise --timeout",
-                            (long long)(wait_ms + 999) / 1000);
-        return false;
-    }
+    if (now + wait_ms - *since_ms > a->client->opts.timeout_ms)
+        return admin_failure(a, "the quota allows this in %lld s; try again then, or raise --timeout",
+                             (long long)(wait_ms + 999) / 1000);
     nanosleep(&(struct timespec){.tv_sec = wait_ms / 1000, .tv_nsec = wait_ms % 1000 * 1000000L}, NULL);
-    return true;
+    return ADMIN_SUCCESS;
 }
 
-int admin_metadata(struct admin *a, const char *topic, struct kp_metadata_response *out)
+struct admin_result admin_metadata(struct admin *a, struct admin_patience patience, const char *topic,
+                                   struct kp_metadata_response *out)
 {
-    int rc = request_metadata(a, topic, out);
+    int rc = request_metadata(a, patience, topic, out);
     if (rc)
-        return admin_failed(a, rc);
+        return admin_failure_of_call(a, rc);
     if (topic && out->topics_count == 1 && out->topics[0].error_code != KE_NONE)
-        return admin_refusal(a, slice_str(topic), out->topics[0].error_code, SLICE_NULL);
+        return admin_failure_of_refusal(a, slice_str(topic), out->topics[0].error_code, SLICE_NULL);
     if (topic && out->topics_count != 1)
-        return admin_refused(a, "%s: missing from the response", topic);
-    return ADMIN_OK;
+        return admin_failure(a, "%s: missing from the response", topic);
+    return ADMIN_SUCCESS;
 }
 
 int admin_flush(struct admin *a)

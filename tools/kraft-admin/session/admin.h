@@ -9,6 +9,7 @@
 #include "core/protocol/gen/metadata_response.h"
 #include "tools/client/kclient.h"
 #include "tools/cli/args.h"
+#include "tools/kraft-admin/session/result.h"
 #include "tools/kraft-admin/text/view.h"
 
 #define ADMIN_OK 0          // done
@@ -25,7 +26,17 @@
 // clang-format off
 #define ADMIN_WAIT_OPTION(event, limit) {"wait", "[SECONDS]", "wait " event ", at most this long (default: " limit ")"}
 // clang-format on
-#define ADMIN_OPTIONAL_DIAL_MS 1000 // for kclient.dial_ms
+#define ADMIN_OPTIONAL_DIAL_MS 1000 // for kclient_limits.dial_ms
+
+// How long one call waits, where that is less than the command's --timeout.
+struct admin_patience {
+    struct kclient_limits limits;
+    bool impatient;   // as in struct admin, for this call alone
+    bool is_optional; // the command can do without the answer or asks again, so the wait is not announced
+};
+#define ADMIN_NEEDED ((struct admin_patience){0})
+#define ADMIN_OPTIONAL ((struct admin_patience){.is_optional = true})
+#define ADMIN_OPTIONAL_WITHIN(ms) ((struct admin_patience){.limits.timeout_ms = (ms), .is_optional = true})
 
 // Of --watch. A command may make its round the last.
 enum admin_round { ADMIN_FIRST_ROUND, ADMIN_LATER_ROUND, ADMIN_LAST_ROUND };
@@ -38,8 +49,6 @@ struct admin {
     struct errmsg err;      // message of the last failure
     const char *verb;       // for messages
     int timeout_ms;         // --timeout; admin_connect gives it to the client
-    bool muted;             // messages are not printed; for commands that poll, and for optional requests
-    struct errmsg said;     // the last message, printed or not
     bool impatient;    // a request for the active controller fails as soon as no majority of voters answers
     bool patient;      // requests outlast a lost quorum until --timeout, unless `impatient` is set
     bool was_repeated; // the last request reached the cluster twice, so a refusal may be of its own effect
@@ -62,8 +71,8 @@ struct admin_verb {
 
 // session.c: runs the parsed command and returns its exit status.
 int admin_run(const struct args *args);
-// Opens a->client unless it is open. ADMIN_OK, or an exit code after printing the error.
-int admin_connect(struct admin *a);
+// Opens a->client unless it is open. Only a needed connection warns of the client's settings.
+struct admin_result admin_connect(struct admin *a, struct admin_patience patience);
 void admin_disconnect(struct admin *a);
 const struct config_values *admin_properties(const struct admin *a); // empty until admin_connect
 
@@ -77,6 +86,11 @@ bool admin_confirm(struct admin *a, const char *fmt, ...) __attribute__((format(
 bool admin_may_ask(const struct admin *a); // whether admin_confirm would
 bool admin_is_dry(const struct admin *a);  // --dry-run
 
+// Tells the user what a call is waiting for or leaves out, unless the call is optional.
+void admin_notice(struct admin *a, struct admin_patience patience, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+
+// The next five are for a command's own failures. A call that commands share returns those of result.h.
 // Prints "kraft-admin VERB: ..." to standard error; gives ADMIN_USAGE or ADMIN_REFUSED.
 int admin_usage(struct admin *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 int admin_refused(struct admin *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
@@ -90,20 +104,24 @@ const char *admin_need(struct admin *a, const char *option);
 
 // Sends to any broker (which forwards to the active controller where that is needed).
 int admin_call(struct admin *a, int api_key, const void *request, void *response);
+int admin_call_within(struct admin *a, struct admin_patience patience, int api_key, const void *request,
+                      void *response);
 int admin_call_node(struct admin *a, node_id node, int api_key, int version, const void *request,
                     void *response);
 
-// Metadata of one topic (NULL: of all), with its errors printed. ADMIN_OK or an exit code.
-int admin_metadata(struct admin *a, const char *topic, struct kp_metadata_response *out);
+// Metadata of one topic (NULL: of all). An error of that one topic is a failure.
+struct admin_result admin_metadata(struct admin *a, struct admin_patience patience, const char *topic,
+                                   struct kp_metadata_response *out);
 
 // Refreshes a topic's metadata and the broker addresses without printing. Returns 0, or an error code with
 // a->err set: ERR_NOTFOUND if the topic does not exist, ERR_INVALID for another refusal that lasts.
 int admin_find_leaders(struct admin *a, const char *topic, struct kp_metadata_response *out);
 // Pauses before a retry. Returns false once failures have lasted for --timeout. Zero *since_ms on progress.
 bool admin_retry(struct admin *a, int64_t *since_ms);
-// Waits out the throttle time of a THROTTLING_QUOTA_EXCEEDED. Returns false, with a message, if that would
+bool admin_retry_within(struct admin *a, struct admin_patience patience, int64_t *since_ms);
+// Waits out the throttle time of a THROTTLING_QUOTA_EXCEEDED. Fails if that would
 // pass --timeout. *since_ms starts at 0.
-bool admin_wait_for_quota(struct admin *a, int32_t throttle_ms, int64_t *since_ms);
+struct admin_result admin_wait_for_quota(struct admin *a, int32_t throttle_ms, int64_t *since_ms);
 
 // Writes out what was printed. ADMIN_OK, or ADMIN_REFUSED where some of it could not be written; says so.
 int admin_flush(struct admin *a);

@@ -8,18 +8,20 @@
 #include "core/protocol/gen/metadata_request.h"
 #include "tools/kraft-admin/session/no_quorum.h"
 
-struct kclient_node_call *admin_ask_all(struct admin *a, int api_key, const void *request)
+struct kclient_node_call *admin_ask_all(struct admin *a, struct admin_patience patience, int api_key,
+                                        const void *request)
 {
-    struct kclient_calls list = {.arena = &a->arena};
+    struct kclient_calls list = {.arena = &a->arena, .limits = patience.limits};
     for (size_t i = 0; i < a->client->brokers_count; i++)
         (void)kclient_calls_add(&list, a->client->brokers[i].id, api_key, request);
     return kclient_calls_run(a->client, &list);
 }
 
-struct kclient_node_call *admin_ask_listed(struct admin *a, const struct kp_metadata_response *m, int api_key,
+struct kclient_node_call *admin_ask_listed(struct admin *a, struct admin_patience patience,
+                                           const struct kp_metadata_response *m, int api_key,
                                            const void *request)
 {
-    struct kclient_calls list = {.arena = &a->arena};
+    struct kclient_calls list = {.arena = &a->arena, .limits = patience.limits};
     for (int32_t i = 0; i < m->brokers_count; i++)
         (void)kclient_calls_add(&list, m->brokers[i].node_id, api_key, request);
     return kclient_calls_run(a->client, &list);
@@ -33,7 +35,8 @@ int admin_answer(struct admin *a, const struct kclient_node_call *call, void *re
     return 0;
 }
 
-int admin_find_topics(struct admin *a, const json_t *names, const named_topic ***out)
+int admin_find_topics(struct admin *a, struct admin_patience patience, const json_t *names,
+                      const named_topic ***out)
 {
     size_t count = json_array_size(names);
     struct kp_metadata_request q = {.topics = arena_zalloc(&a->arena, (count + 1) * sizeof *q.topics),
@@ -41,7 +44,7 @@ int admin_find_topics(struct admin *a, const json_t *names, const named_topic **
     struct kp_metadata_response r;
     for (size_t i = 0; i < count; i++)
         q.topics[i].name = slice_str(json_string_value(json_array_get(names, i)));
-    int rc = admin_call(a, KP_API_METADATA, &q, &r);
+    int rc = admin_call_within(a, patience, KP_API_METADATA, &q, &r);
     struct hmap found;
     hmap_init(&found, HMAP_SLICE);
     for (int32_t i = 0; rc == 0 && i < r.topics_count; i++)
@@ -61,14 +64,23 @@ void admin_settle_repeated(struct admin *a, int16_t *error, int16_t done)
     *error = KE_NONE;
 }
 
-static bool lacks_quorum(void *a, int64_t since_ms)
+static bool needed_lacks_quorum(void *a, int64_t since_ms)
 {
-    return no_quorum_ends_retries(a, since_ms);
+    return no_quorum_ends_retries(a, ADMIN_NEEDED, since_ms);
 }
 
-struct kclient_retries admin_retries(struct admin *a, enum kclient_patience patience)
+static bool optional_lacks_quorum(void *a, int64_t since_ms)
 {
-    return (struct kclient_retries){patience, patience == KCLIENT_BRIEF ? NULL : lacks_quorum, a};
+    return no_quorum_ends_retries(a, ADMIN_OPTIONAL, since_ms);
+}
+
+struct kclient_retries admin_retries(struct admin *a, struct admin_patience patience,
+                                     enum kclient_patience kind)
+{
+    struct kclient_retries retries = {.patience = kind, .context = a, .limits = patience.limits};
+    if (kind != KCLIENT_BRIEF)
+        retries.are_futile = patience.is_optional ? optional_lacks_quorum : needed_lacks_quorum;
+    return retries;
 }
 
 void admin_ask_activity(struct kclient_calls *calls, broker_id broker)

@@ -72,23 +72,23 @@ int group_batch_status(struct group_batch batch, int otherwise)
     return otherwise;
 }
 
-// The advice in a refusal may take requests, so only the first is worded for nobody to read.
-void group_batch_check(struct group_client *g, struct group_batch batch)
+struct admin_result group_batch_check(struct group_client *g, struct group_batch batch)
 {
-    int status = ADMIN_OK;
+    struct admin_result all = ADMIN_SUCCESS;
     for (size_t i = 0; i < batch.count; i++) {
         struct group_entry *e = batch.at[i];
         if (e->status != ADMIN_OK || e->error == KE_NONE)
             continue;
-        if (status == ADMIN_OK || !g->a->muted)
-            status = admin_refusal(g->a, slice_str(e->id), e->error,
-                                   slice_str(field_text(e->answer, "errorMessage")));
-        e->status = status;
+        (void)admin_result_add(&all,
+                               admin_failure_of_refusal(g->a, slice_str(e->id), e->error,
+                                                        slice_str(field_text(e->answer, "errorMessage"))));
+        e->status = admin_status_unreported(all);
     }
+    return all;
 }
 
-static int ask(struct group_client *g, struct group_batch all, struct kclient_question question,
-               bool optional)
+static struct admin_result ask(struct group_client *g, struct group_batch all,
+                               struct kclient_question question, bool optional)
 {
     struct group_batch batch = group_batch_where(g, all, NULL);
     struct kclient_item *items = arena_zalloc(&g->a->arena, (batch.count + 1) * sizeof *items);
@@ -106,19 +106,19 @@ static int ask(struct group_client *g, struct group_batch all, struct kclient_qu
         rc = kclient_ask(g->a->client, &question, items, batch.count, group_retries(g, batch.patience),
                          &g->a->err);
     } while (group_goes_on(g, rc));
-    int status = ADMIN_OK;
+    struct admin_result result = ADMIN_SUCCESS;
     for (size_t i = 0; i < batch.count; i++) {
         struct group_entry *e = batch.at[i];
         bool failed =
             items[i].err != 0 && !(optional && items[i].err == ERR_UNSUPPORTED && items[i].node >= 0);
-        if (failed && status == ADMIN_OK)
-            status = admin_failed(g->a, rc);
-        e->status = failed ? status : ADMIN_OK;
+        if (failed && !result.failed)
+            result = admin_failure_of_call(g->a, rc);
+        e->status = failed ? admin_status_unreported(result) : ADMIN_OK;
         e->coordinator = failed ? -1 : items[i].node;
         e->error = items[i].error;
         e->was_repeated = items[i].attempts > 1;
     }
-    return rc;
+    return result;
 }
 
 // ---- answers as JSON
@@ -160,7 +160,8 @@ static void take_answers(const struct kclient_part *part, const void *response)
     json_decref(r);
 }
 
-void group_batch_call(struct group_client *g, struct group_batch batch, const struct group_api *api)
+struct admin_result group_batch_call(struct group_client *g, struct group_batch batch,
+                                     const struct group_api *api)
 {
     const struct json_call call = {api, g->transactional ? "transactionalId" : "groupId",
                                    group_hold(g, json_object())};
@@ -169,9 +170,10 @@ void group_batch_call(struct group_client *g, struct group_batch batch, const st
                                               .build = build_call,
                                               .take = take_answers,
                                               .context = &call};
-    (void)ask(g, batch, question, api->optional);
+    struct admin_result result = ask(g, batch, question, api->optional);
     for (size_t i = 0; i < batch.count; i++)
         batch.at[i]->answer = json_object_get(call.answers, batch.at[i]->id);
+    return result;
 }
 
 // ---- committed offsets
@@ -267,7 +269,8 @@ static void take_single_commits(const struct kclient_part *part, const void *res
     }
 }
 
-int group_batch_try_commits(struct group_client *g, struct group_batch batch, enum commit_detail detail)
+struct admin_result group_batch_try_commits(struct group_client *g, struct group_batch batch,
+                                            enum commit_detail detail)
 {
     const struct kclient_question single = {.route = KCLIENT_TO_COORDINATOR,
                                             .api_key = KP_API_OFFSET_FETCH,
@@ -287,10 +290,12 @@ int group_batch_try_commits(struct group_client *g, struct group_batch batch, en
     return ask(g, batch, question, false);
 }
 
-void group_batch_read_commits(struct group_client *g, struct group_batch batch, enum commit_detail detail)
+struct admin_result group_batch_read_commits(struct group_client *g, struct group_batch batch,
+                                             enum commit_detail detail)
 {
-    (void)group_batch_try_commits(g, batch, detail);
-    group_batch_check(g, batch);
+    struct admin_result all = group_batch_try_commits(g, batch, detail);
+    (void)admin_result_add(&all, group_batch_check(g, batch));
+    return all;
 }
 
 json_t *group_batch_rows(struct group_client *g, struct group_batch batch)
@@ -347,7 +352,7 @@ static void take_rebalances(const struct kclient_part *part, const void *respons
     }
 }
 
-void group_batch_add_rebalances(struct group_client *g, struct group_batch batch)
+struct admin_result group_batch_add_rebalances(struct group_client *g, struct group_batch batch)
 {
     const struct kclient_question question = {.api_key = KP_API_OFFSET_FETCH,
                                               .version = OFFSET_FETCH_VERSION,
@@ -356,5 +361,5 @@ void group_batch_add_rebalances(struct group_client *g, struct group_batch batch
     for (size_t i = 0; i < batch.count; i++)
         json_object_update_new(batch.at[i]->summary,
                                json_pack("{s:n, s:n}", "rebalances_last_hour", "rebalances"));
-    (void)ask(g, batch, question, true);
+    return ask(g, batch, question, true);
 }

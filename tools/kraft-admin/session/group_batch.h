@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Requests about many groups at once: each step costs one request for each coordinator.
 //
-// A group that fails gets a status, after the reason was printed, and later steps leave it out. Everything
-// lasts until group_release.
+// A group that fails gets a status, and later steps leave it out. The step returns the reasons of all such
+// groups. Everything lasts until group_release.
 #ifndef KRAFT_TOOLS_ADMIN_GROUP_BATCH_H
 #define KRAFT_TOOLS_ADMIN_GROUP_BATCH_H
 
@@ -38,8 +38,9 @@ int group_batch_end_one(struct group_client *g, struct group_batch one); // keep
 // Those that have not failed and pass the test, which may be NULL.
 struct group_batch group_batch_where(struct group_client *g, struct group_batch batch,
                                      bool (*test)(const struct group_entry *e));
-int group_batch_status(struct group_batch batch, int otherwise);          // of the last that has failed
-void group_batch_check(struct group_client *g, struct group_batch batch); // fails those with an `error`
+int group_batch_status(struct group_batch batch, int otherwise); // of the last that has failed
+struct admin_result group_batch_check(struct group_client *g,
+                                      struct group_batch batch); // fails those with an `error`
 
 // An API that takes a list of groups, or of transactional ids if the client is for those.
 struct group_api {
@@ -49,11 +50,12 @@ struct group_api {
     bool optional; // a coordinator that lacks it answers UNSUPPORTED_VERSION
 };
 // Sets `answer` and `error`.
-void group_batch_call(struct group_client *g, struct group_batch batch, const struct group_api *api);
+struct admin_result group_batch_call(struct group_client *g, struct group_batch batch,
+                                     const struct group_api *api);
 
 // Gives each `summary` "rebalances_last_hour" and "rebalances". They are null if the coordinator does not
 // tell.
-void group_batch_add_rebalances(struct group_client *g, struct group_batch batch);
+struct admin_result group_batch_add_rebalances(struct group_client *g, struct group_batch batch);
 
 enum commit_detail {
     COMMITS_PLAIN,
@@ -61,9 +63,11 @@ enum commit_detail {
     COMMITS_WITH_AGES,   // "commit_age_ms" where the coordinator tells it, and `outside_ms`
     COMMITS_WITH_RATES,  // those, "read_per_hour", "commit_interval_ms" and "abandoned"
 };
-// Both set `offsets`. The first leaves refusals in `error`, and returns as kclient_ask does.
-int group_batch_try_commits(struct group_client *g, struct group_batch batch, enum commit_detail detail);
-void group_batch_read_commits(struct group_client *g, struct group_batch batch, enum commit_detail detail);
+// Both set `offsets`. The first leaves refusals in `error`.
+struct admin_result group_batch_try_commits(struct group_client *g, struct group_batch batch,
+                                            enum commit_detail detail);
+struct admin_result group_batch_read_commits(struct group_client *g, struct group_batch batch,
+                                             enum commit_detail detail);
 json_t *group_batch_rows(struct group_client *g, struct group_batch batch); // an array of all their offsets
 
 #endif

@@ -12,7 +12,7 @@
 #define LIST_DIAL_MS 3000
 #define EMBEDDED_VERSION_BYTES 2 // in front of a subscription or assignment; later versions extend version 0
 
-int group_open(struct group_client *g, struct admin *a)
+struct admin_result group_open(struct group_client *g, struct admin *a)
 {
     *g = (struct group_client){
         .a = a, .id = args_value(&a->args, "group"), .coordinator = -1, .held = json_array()};
@@ -21,14 +21,21 @@ int group_open(struct group_client *g, struct admin *a)
         bool sent = strcmp(o->option->name, "from-file") != 0 && !strstr(o->option->name, "-separator") &&
                     strcmp(o->option->name, "null-text") != 0 && !strstr(o->option->name, "command-config");
         if (sent && o->value && (!*o->value || !slice_is_utf8(slice_str(o->value))))
-            return admin_usage(a, "--%s is empty or not valid UTF-8", o->option->name);
+            return admin_failure_of_usage(a, "--%s is empty or not valid UTF-8", o->option->name);
     }
-    return ADMIN_OK;
+    return ADMIN_SUCCESS;
 }
 
 void group_close(struct group_client *g)
 {
     json_decref(g->held);
+}
+
+struct group_client group_with_patience(const struct group_client *g, struct admin_patience patience)
+{
+    struct group_client same = *g;
+    same.patience = patience;
+    return same;
 }
 
 json_t *group_hold(struct group_client *g, json_t *value)
@@ -45,14 +52,15 @@ void group_release(struct group_client *g)
 
 struct kclient_retries group_retries(struct group_client *g, enum kclient_patience patience)
 {
-    return g->retry_until ? (struct kclient_retries){.patience = patience} : admin_retries(g->a, patience);
+    return g->retry_until ? (struct kclient_retries){.patience = patience, .limits = g->patience.limits}
+                          : admin_retries(g->a, g->patience, patience);
 }
 
 bool group_goes_on(struct group_client *g, int rc)
 {
     if (rc == 0 || kclient_failure_lasts(rc) || !g->retry_until || *g->retry_until)
         return false;
-    (void)admin_refused(g->a, "still retrying: %s", g->a->err.text);
+    admin_notice(g->a, g->patience, "still retrying: %s", g->a->err.text);
     return true;
 }
 
@@ -79,14 +87,15 @@ json_t *group_response(struct group_client *g, const struct kclient_node_call *c
 
 bool group_retry(struct group_client *g, int64_t *since_ms)
 {
-    bool again = admin_retry(g->a, since_ms) && (g->retry_until || !no_quorum_ends_retries(g->a, *since_ms));
+    bool again = admin_retry_within(g->a, g->patience, since_ms) &&
+                 (g->retry_until || !no_quorum_ends_retries(g->a, g->patience, *since_ms));
     if (!again && group_goes_on(g, ERR_AGAIN)) {
         *since_ms = 0;
         again = true;
     }
     struct errmsg ignored;
     if (again) // a broker may be back at another address
-        (void)kclient_refresh(g->a->client, &ignored);
+        (void)kclient_refresh_within(g->a->client, g->patience.limits, &ignored);
     return again;
 }
 
@@ -96,16 +105,17 @@ int group_call_node(struct group_client *g, node_id node, int api_key, int versi
     struct admin *a = g->a;
     const struct kp_message_type *asked = kp_message_of_api(api_key, KP_REQUEST);
     const struct kp_message_type *answered = kp_message_of_api(api_key, KP_RESPONSE);
+    const struct kclient_limits limits = g->patience.limits;
     struct kclient_conn *conn = NULL;
     struct arena arena;
     arena_init(&arena);
     void *q = arena_zalloc(&arena, asked->size), *r = arena_zalloc(&arena, answered->size);
     int rc = kp_message_from_json(asked, q, request, version, KP_JSON_LOOSE, &arena, &a->err);
     if (rc == 0)
-        rc =
-            node < 0 ? kclient_any(a->client, &conn, &a->err) : kclient_node(a->client, node, &conn, &a->err);
+        rc = node < 0 ? kclient_any_within(a->client, limits, &conn, &a->err)
+                      : kclient_node_within(a->client, limits, node, &conn, &a->err);
     if (rc == 0)
-        rc = kclient_call(conn, api_key, version, q, r, &arena, &a->err);
+        rc = kclient_call_within(conn, limits, api_key, version, q, r, &arena, &a->err);
     *response = rc ? NULL : group_hold(g, kp_message_to_json(answered, r, version));
     arena_fini(&arena);
     json_decref(request);
@@ -128,11 +138,12 @@ int group_error(json_t *response)
     return (int)json_integer_value(json_object_get(find_failure(response), "errorCode"));
 }
 
-int group_check(struct group_client *g, json_t *response)
+struct admin_result group_check(struct group_client *g, json_t *response)
 {
     int error = group_error(response);
     const char *message = field_text(find_failure(response), "errorMessage");
-    return error ? admin_refusal(g->a, slice_str(g->id), error, slice_str(message)) : ADMIN_OK;
+    return error ? admin_failure_of_refusal(g->a, slice_str(g->id), error, slice_str(message))
+                 : ADMIN_SUCCESS;
 }
 
 struct pending {
@@ -218,11 +229,11 @@ static int call_each(struct group_client *g, int api_key, int version, struct gr
     return rc;
 }
 
-int group_call_each(struct group_client *g, int api_key, int version, struct group_exchange *each,
-                    size_t count)
+struct admin_result group_call_each(struct group_client *g, int api_key, int version,
+                                    struct group_exchange *each, size_t count)
 {
     int rc = call_each(g, api_key, version, each, count);
-    return rc ? admin_failed(g->a, rc) : ADMIN_OK;
+    return rc ? admin_failure_of_call(g->a, rc) : ADMIN_SUCCESS;
 }
 
 static int call(struct group_client *g, int api_key, int version, json_t *request, json_t **response)
@@ -234,16 +245,19 @@ static int call(struct group_client *g, int api_key, int version, json_t *reques
     return rc;
 }
 
-int group_call(struct group_client *g, int api_key, int version, json_t *request, json_t **response)
+struct admin_result group_call(struct group_client *g, int api_key, int version, json_t *request,
+                               json_t **response)
 {
     int rc = call(g, api_key, version, request, response);
-    return rc ? admin_failed(g->a, rc) : ADMIN_OK;
+    return rc ? admin_failure_of_call(g->a, rc) : ADMIN_SUCCESS;
 }
 
-int group_call_if_served(struct group_client *g, int api_key, int version, json_t *request, json_t **response)
+struct admin_result group_call_if_served(struct group_client *g, int api_key, int version, json_t *request,
+                                         json_t **response)
 {
     int rc = call(g, api_key, version, request, response);
-    return rc == 0 || (rc == ERR_UNSUPPORTED && g->coordinator >= 0) ? ADMIN_OK : admin_failed(g->a, rc);
+    return rc == 0 || (rc == ERR_UNSUPPORTED && g->coordinator >= 0) ? ADMIN_SUCCESS
+                                                                     : admin_failure_of_call(g->a, rc);
 }
 
 static const char *state_topic(const struct group_client *g)
@@ -277,30 +291,30 @@ static int list_brokers(struct group_client *g, const struct kclient_calls *call
 }
 
 // Starts over after a failure, because the groups of a failed broker move to those that were already asked.
-int group_list_cluster(struct group_client *g, int api_key, int version, json_t *request, group_lister *take,
-                       json_t **found)
+struct admin_result group_list_cluster(struct group_client *g, int api_key, int version, json_t *request,
+                                       group_lister *take, json_t **found)
 {
     int64_t since = 0;
     int rc = 0;
-    int status;
+    struct admin_result result;
+    struct kclient_limits limits = g->patience.limits;
     if (!g->a->patient) // a machine that is gone must not use up the time in which the voters are looked at
-        g->a->client->dial_ms = LIST_DIAL_MS;
+        limits.dial_ms = LIST_DIAL_MS;
     do {
         group_release(g);
         *found = group_hold(g, json_object());
         json_t *topic = group_hold(g, json_object()), *shards;
         (void)group_row(topic, state_topic(g), 0);
-        if ((status = group_partitions(g, topic, &shards)) != ADMIN_OK)
+        if ((result = group_partitions(g, topic, &shards)).failed)
             break;
-        struct kclient_calls calls = {.arena = &g->a->arena};
+        struct kclient_calls calls = {.arena = &g->a->arena, .limits = limits};
         const void *q = group_request(g, api_key, version, json_incref(request), calls.arena);
         for (size_t i = 0; i < g->a->client->brokers_count; i++)
             kclient_calls_add(&calls, g->a->client->brokers[i].id, api_key, q)->version = version;
         rc = list_brokers(g, &calls, take, shards, *found);
     } while (rc && rc != ERR_UNSUPPORTED && rc != ERR_TOO_LARGE && group_retry(g, &since));
-    g->a->client->dial_ms = 0;
     json_decref(request);
-    return rc && status == ADMIN_OK ? admin_failed(g->a, rc) : status;
+    return rc && !result.failed ? admin_failure_of_call(g->a, rc) : result;
 }
 
 json_t *group_unpack(struct group_client *g, const struct kp_message_type *type, const json_t *bytes)
@@ -352,7 +366,7 @@ static void take_groups(node_id broker, const json_t *r, json_t *groups)
                                       field_text(listed, "groupState"), "coordinator", broker));
 }
 
-int group_list_all(struct group_client *g, json_t **found)
+struct admin_result group_list_all(struct group_client *g, json_t **found)
 {
     json_t *q = json_pack("{s:[s*], s:[s*]}", "statesFilter", args_value(&g->a->args, "state"), "typesFilter",
                           args_value(&g->a->args, "type"));
@@ -363,9 +377,9 @@ int groups_list_names(struct admin *a, json_t *names)
 {
     struct group_client g;
     json_t *found = NULL;
-    int status = group_open(&g, a), rc = status ? 0 : kclient_refresh(a->client, &a->err);
+    int status = admin_report(a, group_open(&g, a)), rc = status ? 0 : kclient_refresh(a->client, &a->err);
     if (status == ADMIN_OK)
-        status = rc ? admin_failed(a, rc) : group_list_all(&g, &found);
+        status = rc ? admin_failed(a, rc) : admin_report(g.a, group_list_all(&g, &found));
     for (void *it = json_object_iter(found); it; it = json_object_iter_next(found, it))
         json_array_append_new(names, json_string(json_object_iter_key(it)));
     admin_sort(names, NULL);

@@ -2,8 +2,8 @@
 // Requests about one group: to its coordinator, and to the leaders of its partitions.
 //
 // Requests and responses are in the protocol's JSON form. Functions take over the request they are given;
-// what they hand out belongs to the client until group_release. Unless noted they return ADMIN_OK, or an
-// exit status after printing the reason.
+// what they hand out belongs to the client until group_release. Those that return an int have
+// printed the reason and give an exit status, unless noted.
 #ifndef KRAFT_TOOLS_ADMIN_GROUP_CLIENT_H
 #define KRAFT_TOOLS_ADMIN_GROUP_CLIENT_H
 
@@ -15,6 +15,7 @@
 
 struct group_client {
     struct admin *a;
+    struct admin_patience patience;           // of its calls; ADMIN_NEEDED at first
     const char *id;                           // group.id
     bool transactional;                       // `id` is a transactional id instead
     bool share;                               // it is a share group
@@ -26,8 +27,11 @@ struct group_client {
 };
 
 // ---- group_client.c
-int group_open(struct group_client *g, struct admin *a); // for --group; call group_close in any case
+struct admin_result group_open(struct group_client *g,
+                               struct admin *a); // for --group; call group_close in any case
 void group_close(struct group_client *g);
+// The same client for calls with another patience. What it hands out belongs to `g`, and it is not closed.
+struct group_client group_with_patience(const struct group_client *g, struct admin_patience patience);
 json_t *group_hold(struct group_client *g, json_t *value); // takes over a reference
 void group_release(struct group_client *g);                // also resets the arena of the command
 bool group_retry(struct group_client *g, int64_t *since_ms);
@@ -43,10 +47,11 @@ json_t *group_response(struct group_client *g, const struct kclient_node_call *c
 int group_call_node(struct group_client *g, node_id node, int api_key, int version, json_t *request,
                     json_t **response);
 // Calls the coordinator, following it while it moves or loads. Other errors are left in the response.
-int group_call(struct group_client *g, int api_key, int version, json_t *request, json_t **response);
+struct admin_result group_call(struct group_client *g, int api_key, int version, json_t *request,
+                               json_t **response);
 // The same, but succeeds without a response if the coordinator does not have the API.
-int group_call_if_served(struct group_client *g, int api_key, int version, json_t *request,
-                         json_t **response);
+struct admin_result group_call_if_served(struct group_client *g, int api_key, int version, json_t *request,
+                                         json_t **response);
 // One request of an API that takes a single group.
 struct group_exchange {
     const char *id;
@@ -54,15 +59,16 @@ struct group_exchange {
     json_t *request, *response;
 };
 // group_call for several groups, whose coordinators are asked at once.
-int group_call_each(struct group_client *g, int api_key, int version, struct group_exchange *each,
-                    size_t count);
-int group_error(json_t *response);                         // its first error code at any depth, or KE_NONE
-int group_check(struct group_client *g, json_t *response); // reports that error
+struct admin_result group_call_each(struct group_client *g, int api_key, int version,
+                                    struct group_exchange *each, size_t count);
+int group_error(json_t *response); // its first error code at any depth, or KE_NONE
+struct admin_result group_check(struct group_client *g, json_t *response); // fails with that error
 // Asks every broker, and lets `take` fill one object from the responses. Begins with group_release.
 typedef void group_lister(node_id broker, const json_t *response, json_t *found);
-int group_list_cluster(struct group_client *g, int api_key, int version, json_t *request, group_lister *take,
-                       json_t **found);
-int group_list_all(struct group_client *g, json_t **found); // the groups, by --state and --type
+struct admin_result group_list_cluster(struct group_client *g, int api_key, int version, json_t *request,
+                                       group_lister *take, json_t **found);
+struct admin_result group_list_all(struct group_client *g,
+                                   json_t **found); // the groups, by --state and --type
 // Appends the names of all groups. ADMIN_OK, or an exit code after printing why some may be missing.
 int groups_list_names(struct admin *a, json_t *names);
 // A subscription or assignment of the classic protocol from its bytes; NULL if they are not one.
@@ -78,7 +84,7 @@ void group_put_row(json_t *table, json_t *row);
 // The values of an object, ordered by their field `name` and then by "partition".
 json_t *group_sorted(struct group_client *g, json_t *table, const char *name);
 // The existing partitions, with their "leader", of the topics in a table, or of all for NULL.
-int group_partitions(struct group_client *g, json_t *table, json_t **out);
+struct admin_result group_partitions(struct group_client *g, json_t *table, json_t **out);
 // Splits a table into one for each leader, under its id. Rows without a leader are left out and set a->err.
 json_t *group_by_leader(struct group_client *g, json_t *table, const json_t *leaders);
 // The existing partitions that the --topic NAME[:P,P] options select.
@@ -104,7 +110,8 @@ struct offsets_query {
     const char *from;
 };
 // Also takes an array of rows, which may repeat a partition.
-int group_list_offsets(struct group_client *g, json_t *table, const struct offsets_query *query);
+struct admin_result group_list_offsets(struct group_client *g, json_t *table,
+                                       const struct offsets_query *query);
 
 // ---- reading JSON: what is missing counts as "", -1 or empty
 static inline const char *field_text(const json_t *object, const char *key)

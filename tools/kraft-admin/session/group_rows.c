@@ -100,7 +100,7 @@ int group_check_rows(struct group_client *g, json_t *response, json_t *table)
 {
     if (json_integer_value(json_object_get(response, "errorCode"))) {
         json_object_clear(table);
-        return group_check(g, response);
+        return admin_report(g->a, group_check(g, response));
     }
     int status = ADMIN_OK;
     json_t *errors = table_of(g, response, "errorCode", "error");
@@ -119,7 +119,7 @@ int group_check_rows(struct group_client *g, json_t *response, json_t *table)
 static int fetch_offsets(struct group_client *g, enum commit_detail detail, json_t **out)
 {
     struct group_batch one = group_batch_of_one(g);
-    group_batch_read_commits(g, one, detail);
+    (void)admin_report(g->a, group_batch_read_commits(g, one, detail));
     *out = one.at[0]->offsets;
     return group_batch_end_one(g, one);
 }
@@ -134,7 +134,7 @@ int group_committed_epochs(struct group_client *g, json_t **out)
     return fetch_offsets(g, COMMITS_WITH_EPOCHS, out);
 }
 
-int group_partitions(struct group_client *g, json_t *table, json_t **out)
+struct admin_result group_partitions(struct group_client *g, json_t *table, json_t **out)
 {
     json_t *q = json_pack("{s:O, s:b}", "topics", table ? group_topics(g, table) : json_null(),
                           "allowAutoTopicCreation", false),
@@ -146,7 +146,7 @@ int group_partitions(struct group_client *g, json_t *table, json_t **out)
     while (rc && rc != ERR_UNSUPPORTED && rc != ERR_TOO_LARGE && group_retry(g, &since));
     json_decref(q);
     *out = table_of(g, r, "leaderId", "leader");
-    return rc ? admin_failed(g->a, rc) : ADMIN_OK;
+    return rc ? admin_failure_of_call(g->a, rc) : ADMIN_SUCCESS;
 }
 
 static int select_topic(struct group_client *g, const char *option, json_t *selected)
@@ -155,7 +155,7 @@ static int select_topic(struct group_client *g, const char *option, json_t *sele
     const char *topic = arena_printf(&g->a->arena, "%.*s", (int)(list - option), option);
     json_t *wanted = group_hold(g, json_object()), *existing;
     (void)group_row(wanted, topic, 0);
-    int status = group_partitions(g, wanted, &existing);
+    int status = admin_report(g->a, group_partitions(g, wanted, &existing));
     struct kp_metadata_response m;
     if (status == ADMIN_OK && json_object_size(existing) == 0)
         return admin_find_leaders(g->a, topic, &m) == ERR_INVALID
@@ -253,11 +253,12 @@ static int list_offsets(struct group_client *g, const json_t *rows, const struct
     return matters ? rc : 0;
 }
 
-int group_list_offsets(struct group_client *g, json_t *table, const struct offsets_query *query)
+struct admin_result group_list_offsets(struct group_client *g, json_t *table,
+                                       const struct offsets_query *query)
 {
     const json_t *rows = json_is_array(table) ? table : group_sorted(g, table, "topic");
     int rc = list_offsets(g, rows, query, query->required ? KCLIENT_INSIST : KCLIENT_BRIEF);
     while (group_goes_on(g, rc))
         rc = list_offsets(g, rows, query, query->required ? KCLIENT_INSIST : KCLIENT_FOLLOW);
-    return rc ? admin_failed(g->a, query->required ? ERR_AGAIN : rc) : ADMIN_OK;
+    return rc ? admin_failure_of_call(g->a, query->required ? ERR_AGAIN : rc) : ADMIN_SUCCESS;
 }

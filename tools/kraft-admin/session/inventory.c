@@ -17,22 +17,23 @@
 typedef struct kp_describe_log_dirs_response_describe_log_dirs_result log_dir;
 
 // All of these requests can be repeated, so one that met a dying broker is sent again to another.
-int admin_call_controller(struct admin *a, int api_key, const void *request, void *response)
+struct admin_result admin_call_controller(struct admin *a, struct admin_patience patience, int api_key,
+                                          const void *request, void *response)
 {
-    int rc = admin_call(a, api_key, request, response);
+    int rc = admin_call_within(a, patience, api_key, request, response);
     if (rc == ERR_RESET) {
-        rc = admin_call(a, api_key, request, response);
+        rc = admin_call_within(a, patience, api_key, request, response);
         a->was_repeated = true;
     }
     if (rc == ERR_UNSUPPORTED)
-        return admin_refused(a,
+        return admin_failure(a,
                              "%s:%u is Apache Kafka or an older Kraft, which lacks this command. Connect to "
                              "an upgraded Kraft node.",
                              a->client->first ? a->client->first->host : "the server",
                              a->client->first ? a->client->first->port : 0u);
     if (rc == ERR_RESET)
         err_prefix(&a->err, "there is no active controller, or it is Apache Kafka or an older Kraft");
-    return rc ? admin_failed(a, rc) : ADMIN_OK;
+    return rc ? admin_failure_of_call(a, rc) : ADMIN_SUCCESS;
 }
 
 bool admin_need_id(struct admin *a, const char *option, int32_t *out)
@@ -164,18 +165,20 @@ static void fill(struct admin *a, const struct kp_describe_replicas_response *r,
     qsort(out->partitions, partitions, sizeof *out->partitions, compare_partitions);
 }
 
-int inventory_read(struct admin *a, const char *topic, broker_id holder, struct inventory *out)
+struct admin_result inventory_read(struct admin *a, struct admin_patience patience, const char *topic,
+                                   broker_id holder, struct inventory *out)
 {
     struct kp_describe_replicas_request q = {.topic = slice_str(topic), .broker_id = holder};
     struct kp_describe_replicas_response r;
     *out = (struct inventory){0};
-    int status = replica_pages_read(a, admin_call_controller, q, &r);
-    if (status != ADMIN_OK)
-        return status;
+    struct admin_result result = replica_pages_read(a, patience, admin_call_controller, q, &r);
+    if (result.failed)
+        return result;
     if (r.error_code)
-        return admin_refusal(a, topic ? q.topic : SLICE_LIT("cluster"), r.error_code, r.error_message);
+        return admin_failure_of_refusal(a, topic ? q.topic : SLICE_LIT("cluster"), r.error_code,
+                                        r.error_message);
     fill(a, &r, out);
-    return ADMIN_OK;
+    return ADMIN_SUCCESS;
 }
 
 static topic_info topic_of(struct admin *a, const struct kp_metadata_response_metadata_response_topic *t)
@@ -210,40 +213,52 @@ static int read_metadata(struct admin *a, struct kp_describe_replicas_response *
     return 0;
 }
 
-int inventory_read_overview(struct admin *a, struct inventory *out)
+// The caller reads only `err`. A broken connection is expected here, so its cause is not looked for yet.
+static struct admin_result call_any(struct admin *a, struct admin_patience patience, int api_key,
+                                    const void *request, void *response)
+{
+    int rc = admin_call_within(a, patience, api_key, request, response);
+    struct admin_result result = rc ? admin_failure(a, "%s", a->err.text) : ADMIN_SUCCESS;
+    result.err = rc;
+    return result;
+}
+
+struct admin_result inventory_read_overview(struct admin *a, struct admin_patience patience,
+                                            struct inventory *out)
 {
     const struct kp_describe_replicas_request q = {.broker_id = INVENTORY_ALL};
     struct kp_describe_replicas_response r;
     *out = (struct inventory){0};
-    int rc = replica_pages_read(a, admin_call, q, &r);
+    int rc = replica_pages_read(a, patience, call_any, q, &r).err;
     if (rc == ERR_RESET) // a dying broker, or one that could not forward the request
-        rc = replica_pages_read(a, admin_call, q, &r);
+        rc = replica_pages_read(a, patience, call_any, q, &r).err;
     bool from_metadata = rc == ERR_RESET || rc == ERR_UNSUPPORTED;
     if (from_metadata)
         rc = read_metadata(a, &r);
     if (rc)
-        return admin_failed(a, rc);
+        return admin_failure_of_call(a, rc);
     if (r.error_code)
-        return admin_refusal(a, SLICE_LIT("cluster"), r.error_code, r.error_message);
+        return admin_failure_of_refusal(a, SLICE_LIT("cluster"), r.error_code, r.error_message);
     fill(a, &r, out);
     out->from_metadata = from_metadata;
     for (int32_t i = 0; from_metadata && i < out->brokers_count; i++)
         out->brokers[i].registered = true; // Metadata omits fenced brokers too
-    return ADMIN_OK;
+    return ADMIN_SUCCESS;
 }
 
-int inventory_read_last_known(struct admin *a, struct inventory *out)
+struct admin_result inventory_read_last_known(struct admin *a, struct admin_patience patience,
+                                              struct inventory *out)
 {
     const struct kp_describe_replicas_request q = {.broker_id = INVENTORY_ALL, .last_known = true};
     struct kp_describe_replicas_response r;
     *out = (struct inventory){0};
-    int status = replica_pages_read(a, admin_call_controller, q, &r);
-    if (status != ADMIN_OK)
-        return status;
+    struct admin_result result = replica_pages_read(a, patience, admin_call_controller, q, &r);
+    if (result.failed)
+        return result;
     if (r.error_code)
-        return admin_refusal(a, SLICE_LIT("cluster"), r.error_code, r.error_message);
+        return admin_failure_of_refusal(a, SLICE_LIT("cluster"), r.error_code, r.error_message);
     fill(a, &r, out);
-    return ADMIN_OK;
+    return ADMIN_SUCCESS;
 }
 
 static bool takes_replicas(const log_dir *dir)
@@ -280,10 +295,10 @@ static void add_sizes(struct inventory *inv, struct inventory_broker *b, const l
     }
 }
 
-void inventory_measure(struct admin *a, struct inventory *inv)
+void inventory_measure(struct admin *a, struct admin_patience patience, struct inventory *inv)
 {
     const struct kp_describe_log_dirs_request all = {.topics_count = -1};
-    struct kclient_calls calls = {.arena = &a->arena};
+    struct kclient_calls calls = {.arena = &a->arena, .limits = patience.limits};
     for (struct inventory_broker *b = inv->brokers; b < inv->brokers + inv->brokers_count; b++)
         if (!b->info.fenced)
             kclient_calls_add(&calls, b->info.broker_id, KP_API_DESCRIBE_LOG_DIRS, &all)->data = b;

@@ -42,16 +42,18 @@ struct inventory {
     bool from_metadata;                     // the controllers are Apache Kafka's, and take no plans
 };
 
-// Reads all brokers, and the partitions of `topic` (NULL: all) that have a replica on `holder`. Returns
-// ADMIN_OK, or an exit code after printing the error.
-int inventory_read(struct admin *a, const char *topic, broker_id holder, struct inventory *out);
+// Reads all brokers, and the partitions of `topic` (NULL: all) that have a replica on `holder`.
+struct admin_result inventory_read(struct admin *a, struct admin_patience patience, const char *topic,
+                                   broker_id holder, struct inventory *out);
 // Reads all brokers and partitions for display. If the controllers are Apache Kafka's, it uses a broker's
 // Metadata, which may lag and omits fenced brokers that hold nothing.
-int inventory_read_overview(struct admin *a, struct inventory *out);
+struct admin_result inventory_read_overview(struct admin *a, struct admin_patience patience,
+                                            struct inventory *out);
 // Everything, from the metadata of the broker that is asked. For a cluster without an active controller.
-int inventory_read_last_known(struct admin *a, struct inventory *out);
+struct admin_result inventory_read_last_known(struct admin *a, struct admin_patience patience,
+                                              struct inventory *out);
 // Asks the live brokers for sizes. One that does not answer keeps its sizes unknown.
-void inventory_measure(struct admin *a, struct inventory *inv);
+void inventory_measure(struct admin *a, struct admin_patience patience, struct inventory *inv);
 
 // These return NULL if there is no such broker or partition.
 struct inventory_broker *inventory_broker(const struct inventory *inv, broker_id id);
@@ -68,8 +70,9 @@ int32_t inventory_min_isr(const struct inventory_partition *p);
 // Whether that stays the same during a move, whichever broker leads.
 bool inventory_has_steady_min_isr(const struct inventory *inv);
 
-// admin_call for Kraft's own controller APIs. Returns ADMIN_OK, or an exit code after printing the error.
-int admin_call_controller(struct admin *a, int api_key, const void *request, void *response);
+// admin_call for Kraft's own controller APIs.
+struct admin_result admin_call_controller(struct admin *a, struct admin_patience patience, int api_key,
+                                          const void *request, void *response);
 // Reads a required option that is a node id or a partition. False: a usage error was printed.
 bool admin_need_id(struct admin *a, const char *option, int32_t *out);
 

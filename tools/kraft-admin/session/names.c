@@ -28,8 +28,9 @@ static void add_topics(const struct kp_metadata_response *m, json_t *names)
 static void add_groups(struct admin *a, const struct kp_metadata_response *m, json_t *names)
 {
     const struct kp_list_groups_request all = {0};
-    for (const struct kclient_node_call *call = admin_ask_listed(a, m, KP_API_LIST_GROUPS, &all); call;
-         call = call->next) {
+    for (const struct kclient_node_call *call =
+             admin_ask_listed(a, ADMIN_NEEDED, m, KP_API_LIST_GROUPS, &all);
+         call; call = call->next) {
         const struct kp_list_groups_response *r = call->response;
         for (int32_t i = 0; r && i < r->groups_count; i++)
             json_array_append_new(names, admin_text(r->groups[i].group_id));
@@ -45,8 +46,8 @@ json_t *names_known(struct admin *a, enum names_kind kind)
     struct errmsg kept = a->err;
     struct kp_metadata_response m;
     brief.timeout_ms = brief.timeout_ms < QUICK_MS ? brief.timeout_ms : QUICK_MS;
+    brief.dial_ms = ADMIN_OPTIONAL_DIAL_MS;
     if (kclient_open(&a->client, own->bootstrap, &brief, &a->err) == 0) {
-        a->client->dial_ms = ADMIN_OPTIONAL_DIAL_MS;
         const struct kp_metadata_request q = {.topics_count = kind == NAMES_TOPIC ? -1 : 0};
         bool answered = admin_call(a, KP_API_METADATA, &q, &m) == 0;
         if (answered)
@@ -109,7 +110,8 @@ bool names_is_single(const struct admin *a, enum names_kind kind)
 static int list_all(struct admin *a, enum names_kind kind, json_t *names)
 {
     struct kp_metadata_response m;
-    int status = kind == NAMES_GROUP ? groups_list_names(a, names) : admin_metadata(a, NULL, &m);
+    int status = kind == NAMES_GROUP ? groups_list_names(a, names)
+                                     : admin_report(a, admin_metadata(a, ADMIN_NEEDED, NULL, &m));
     if (status == ADMIN_OK && kind == NAMES_TOPIC)
         add_topics(&m, names);
     admin_sort(names, NULL);

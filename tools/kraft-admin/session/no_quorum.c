@@ -108,7 +108,7 @@ bool no_quorum_is_lost(const struct admin *a)
     return a->no_quorum && lacks_majority(a->no_quorum);
 }
 
-bool no_quorum_ends_retries(struct admin *a, int64_t since_ms)
+bool no_quorum_ends_retries(struct admin *a, struct admin_patience patience, int64_t since_ms)
 {
     struct errmsg failure = a->err;
     struct kclient_conn *conn = NULL;
@@ -121,7 +121,7 @@ bool no_quorum_ends_retries(struct admin *a, int64_t since_ms)
         kclient_any(a->client, &conn, NULL) == 0 && no_quorum_find(a, conn) && lacks_majority(a->no_quorum);
     a->no_quorum = NULL; // the caller may reset the arena
     if (a->majority_lost)
-        (void)admin_refused(a, "%s", failure.text);
+        admin_notice(a, patience, "%s", failure.text);
     else
         a->err = failure;
     return a->majority_lost;
@@ -139,35 +139,36 @@ static bool wait_until(struct kclient_conn *conn, int64_t ms, int64_t deadline_m
 }
 
 // False if the caller should give up.
-static bool await_response(struct admin *a, struct kclient_conn *conn)
+static bool await_response(struct admin *a, struct admin_patience patience, struct kclient_conn *conn)
 {
-    int64_t deadline = kclient_now_ms() + conn->opts.timeout_ms;
+    int64_t deadline = kclient_now_ms() + kclient_timeout_ms(&conn->opts, patience.limits);
     bool told = false;
     for (int pause = FIRST_LOOK_MS; !wait_until(conn, kclient_now_ms() + pause, deadline);
          pause = NEXT_LOOK_MS) {
         bool hopeless = no_quorum_find(a, conn) && lacks_majority(a->no_quorum);
         if (wait_until(conn, 0, 0))
             return true;
-        if ((hopeless && (a->impatient || (told && !a->patient))) || kclient_now_ms() >= deadline)
+        if ((hopeless && (patience.impatient || (told && !a->patient))) || kclient_now_ms() >= deadline)
             return false;
         int64_t left_ms = a->patient ? deadline - kclient_now_ms() : NEXT_LOOK_MS; // for a quick restart
         if (hopeless && !told)
-            (void)admin_refused(a, "%s. Waiting up to %lld s more", a->err.text,
-                                (long long)(left_ms + 999) / 1000);
+            admin_notice(a, patience, "%s. Waiting up to %lld s more", a->err.text,
+                         (long long)(left_ms + 999) / 1000);
         told = told || hopeless;
     }
     return true;
 }
 
-int no_quorum_call(struct admin *a, struct kclient_conn *conn, int api_key, const void *request,
-                   void *response)
+int no_quorum_call(struct admin *a, struct admin_patience patience, struct kclient_conn *conn, int api_key,
+                   const void *request, void *response)
 {
     int version = kclient_version(conn, api_key, -1);
+    patience.impatient |= a->impatient;
     a->no_quorum = NULL;
     int rc = kclient_send(conn, api_key, version, request, &a->err);
     if (rc != 0)
         return rc;
-    if (await_response(a, conn)) {
+    if (await_response(a, patience, conn)) {
         rc = kclient_receive(conn, api_key, version, response, &a->arena, &a->err);
     } else {
         rc = err_set(&a->err, ERR_TIMEOUT, "%s:%u: no answer in time", conn->host, conn->port);
@@ -180,9 +181,10 @@ int no_quorum_call(struct admin *a, struct kclient_conn *conn, int api_key, cons
     }
     if (!a->no_quorum)
         return rc;
-    if (!a->patient && !a->impatient)
-        (void)admin_refused(
-            a, "the request may still take effect if the quorum returns soon; --timeout waits for that");
+    if (!a->patient && !patience.impatient)
+        admin_notice(
+            a, patience,
+            "the request may still take effect if the quorum returns soon; --timeout waits for that");
     explain(a->no_quorum, &a->err); // a broker closes the connection when it gives up forwarding
     return ERR_TIMEOUT;
 }

@@ -13,9 +13,7 @@ static struct slice ask_others(struct admin *a, const struct kp_describe_cluster
                                const struct kp_describe_cluster_response *listing)
 {
     struct slice told = SLICE_NULL;
-    int dial_ms = a->client->dial_ms;
-    struct kclient_calls calls = {.arena = &a->arena};
-    a->client->dial_ms = ADMIN_OPTIONAL_DIAL_MS;
+    struct kclient_calls calls = {.arena = &a->arena, .limits.dial_ms = ADMIN_OPTIONAL_DIAL_MS};
     for (int32_t i = 0; i < listing->brokers_count; i++)
         (void)kclient_calls_add(&calls, listing->brokers[i].broker_id, KP_API_DESCRIBE_CLUSTER, q);
     for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call;
@@ -24,7 +22,6 @@ static struct slice ask_others(struct admin *a, const struct kp_describe_cluster
         if (slice_is_null(told) && admin_answer(a, call, &r) == 0)
             told = kp_tag_get(&r.unknown_tags, KP_TAG_RELEASES);
     }
-    a->client->dial_ms = dial_ms;
     return told;
 }
 

@@ -23,16 +23,16 @@ static void append(struct arena *arena, const struct kp_describe_replicas_respon
         all->topics[all->topics_count++] = page->topics[i];
 }
 
-int replica_pages_read(struct admin *a,
-                       int (*call)(struct admin *a, int api, const void *request, void *response),
-                       struct kp_describe_replicas_request request, struct kp_describe_replicas_response *out)
+struct admin_result replica_pages_read(struct admin *a, struct admin_patience patience,
+                                       replica_pages_call *call, struct kp_describe_replicas_request request,
+                                       struct kp_describe_replicas_response *out)
 {
     size_t room = 0;
     request.page_size = PAGE_PARTITIONS;
     for (int restarts = 0;;) {
         struct kp_describe_replicas_response page;
-        int result = call(a, KP_API_DESCRIBE_REPLICAS, &request, &page);
-        if (result != 0)
+        struct admin_result result = call(a, patience, KP_API_DESCRIBE_REPLICAS, &request, &page);
+        if (result.failed)
             return result;
         if (page.error_code == KE_UNKNOWN_TOPIC_ID && restarts++ < RESTARTS_MAX) {
             request.from_topic = UUID_ZERO;
@@ -46,7 +46,7 @@ int replica_pages_read(struct admin *a,
             append(&a->arena, &page, out, &room);
         }
         if (page.error_code || uuid_is_zero(page.next_topic))
-            return 0;
+            return ADMIN_SUCCESS;
         request.from_topic = page.next_topic;
     }
 }

@@ -5,14 +5,15 @@
 
 #include "core/protocol/gen/describe_replicas_request.h"
 #include "core/protocol/gen/describe_replicas_response.h"
+#include "tools/kraft-admin/session/admin.h"
 
-struct admin;
+typedef struct admin_result replica_pages_call(struct admin *a, struct admin_patience patience, int api,
+                                               const void *request, void *response);
 
-// Sends each request with `call`, and returns its first result that is not 0. `out` joins the pages, or has
+// Sends each request with `call`, and returns its first failure. `out` joins the pages, or has
 // the error code of one. Each topic is of one moment; two topics may be of different ones.
-int replica_pages_read(struct admin *a,
-                       int (*call)(struct admin *a, int api, const void *request, void *response),
-                       struct kp_describe_replicas_request request,
-                       struct kp_describe_replicas_response *out);
+struct admin_result replica_pages_read(struct admin *a, struct admin_patience patience,
+                                       replica_pages_call *call, struct kp_describe_replicas_request request,
+                                       struct kp_describe_replicas_response *out);
 
 #endif

@@ -19,12 +19,13 @@ struct admin_session {
     int64_t retry_seconds;            // --retry-connect
 };
 
-static int load_settings(struct admin *a, struct admin_session *s)
+static int load_settings(struct admin *a, struct admin_patience patience, struct admin_session *s)
 {
     struct settings_review review = {.arena = &a->arena};
     const char *servers = profile_resolve(a, &s->properties, &review);
     bool loaded = servers && kclient_security_of_client(&s->security, &s->properties, &review, &a->err) == 0;
-    profile_warn(a, &review);
+    if (!patience.is_optional)
+        profile_warn(a, &review);
     if (!loaded)
         return ERR_INVALID;
     s->servers = arena_printf(&s->properties.arena, "%s", servers);
@@ -55,14 +56,16 @@ static int open_client(struct admin *a, const struct admin_session *s)
     }
 }
 
-int admin_connect(struct admin *a)
+struct admin_result admin_connect(struct admin *a, struct admin_patience patience)
 {
     if (a->client)
-        return ADMIN_OK;
+        return ADMIN_SUCCESS;
     a->session->options.timeout_ms = a->timeout_ms;
-    int rc = a->session->servers ? 0 : load_settings(a, a->session);
+    int rc = a->session->servers ? 0 : load_settings(a, patience, a->session);
     rc = rc ? rc : open_client(a, a->session);
-    return rc == ERR_INVALID ? admin_usage(a, "%s", a->err.text) : rc ? admin_failed(a, rc) : ADMIN_OK;
+    return rc == ERR_INVALID ? admin_failure_of_usage(a, "%s", a->err.text)
+           : rc              ? admin_failure_of_call(a, rc)
+                             : ADMIN_SUCCESS;
 }
 
 void admin_disconnect(struct admin *a)
@@ -116,7 +119,7 @@ static int run_verb(struct admin *a)
 {
     const struct admin_verb *v = (const struct admin_verb *)a->args.command;
     unsigned flags = v->command.flags;
-    int status = flags & ADMIN_OFFLINE ? ADMIN_OK : admin_connect(a);
+    int status = flags & ADMIN_OFFLINE ? ADMIN_OK : admin_report(a, admin_connect(a, ADMIN_NEEDED));
     if (status == ADMIN_OK && (flags & ADMIN_DELETES) && admin_may_ask(a) && !admin_is_dry(a))
         status = preview(a, v);
     if (status == ADMIN_OK)

@@ -9,14 +9,15 @@
 
 enum waiting_outcome { WAITING_DONE, WAITING_AGAIN, WAITING_FAILED };
 
-// Runs muted and with an arena that is reset afterwards. It sets *status, and reports why it is not done
-// through admin_refused or its relatives. An empty a->said prints nothing.
-typedef enum waiting_outcome waiting_check(struct admin *a, void *data, int *status);
+// Runs with an arena that is reset afterwards, and prints nothing: its calls are ADMIN_OPTIONAL. *result
+// begins as a success. A failure there says why it is not done, and the user is told unless its message is
+// empty.
+typedef enum waiting_outcome waiting_check(struct admin *a, void *data, struct admin_result *result);
 
 // The value of --wait, or WAITING_FOREVER without one.
 int64_t waiting_limit_ms(struct admin *a);
 
-// Checks at least once. Returns the last status; unless that is ADMIN_OK, a->said has the unprinted reason.
-int waiting_poll(struct admin *a, int64_t limit_ms, waiting_check *check, void *data);
+// Checks at least once. Returns the result of the last check.
+struct admin_result waiting_poll(struct admin *a, int64_t limit_ms, waiting_check *check, void *data);
 
 #endif

@@ -14,16 +14,14 @@
 #define INTERVAL_SECONDS_MAX 86400
 #define FRAME_LINES 4 // the title, a blank line, the count of further lines, and the cursor
 
-// Takes back what the last round did to the client, and finds the brokers that have come or gone.
+// Lets the client retry again, and finds the brokers that have come or gone.
 static int renew_client(struct admin *a)
 {
     struct kclient *c = a->client;
     struct kclient_conn *conn;
     if (!c)
         return ADMIN_OK;
-    kclient_set_timeout(c, a->timeout_ms);
-    c->dial_ms = 0;
-    c->deadline_ms = c->gave_up_ms = 0;
+    c->gave_up_ms = 0;
     (void)kclient_refresh(c, &a->err); // a controller cannot tell
     int rc = kclient_any(c, &conn, &a->err);
     return rc == 0 ? ADMIN_OK : admin_failed(a, rc);

@@ -61,16 +61,16 @@ static void add_logs(struct admin *a, struct disks *d, const log_dir *dir, struc
     }
 }
 
-int disks_read(struct admin *a, broker_id broker, struct disks *out)
+struct admin_result disks_read(struct admin *a, broker_id broker, struct disks *out)
 {
     const struct kp_describe_log_dirs_request all = {.topics_count = -1};
     struct kp_describe_log_dirs_response r;
     *out = (struct disks){.broker = broker};
     int rc = admin_call_node(a, broker, KP_API_DESCRIBE_LOG_DIRS, -1, &all, &r);
     if (rc)
-        return admin_failed(a, rc);
+        return admin_failure_of_call(a, rc);
     if (r.error_code)
-        return admin_refusal(a, SLICE_LIT("log directories"), r.error_code, SLICE_NULL);
+        return admin_failure_of_refusal(a, SLICE_LIT("log directories"), r.error_code, SLICE_NULL);
     size_t logs = 1;
     for (int32_t i = 0; i < r.results_count; i++)
         for (int32_t k = 0; k < r.results[i].topics_count; k++)
@@ -95,7 +95,7 @@ int disks_read(struct admin *a, broker_id broker, struct disks *out)
     qsort(out->replicas, (size_t)out->replicas_count, sizeof *out->replicas, by_partition);
     for (int32_t i = 0; i < r.results_count; i++)
         add_logs(a, out, &r.results[i], &out->items[i], true);
-    return ADMIN_OK;
+    return ADMIN_SUCCESS;
 }
 
 static struct slice without_final_slashes(const char *path)
@@ -159,11 +159,10 @@ int disks_check_cutoffs(struct admin *a, const struct disks *d)
     for (int32_t i = 0; i < d->count; i++)
         json_array_append_new(rows, json_pack("{s:i, s:o}", "broker", d->broker, "directory",
                                               admin_text(slice_str(d->items[i].path))));
-    a->muted = true; // other directories may be offline
     struct kclient_calls calls = {.arena = &a->arena};
     (void)log_dirs_ask_aside(&calls, d->broker);
-    log_dirs_add_aside(a, kclient_calls_run(a->client, &calls), rows);
-    a->muted = false;
+    // Other directories may be offline.
+    (void)log_dirs_add_aside(a, kclient_calls_run(a->client, &calls), rows);
     int status = ADMIN_OK;
     for (int32_t i = 0; i < d->count; i++) {
         const json_t *row = json_array_get(rows, (size_t)i), *item;
@@ -264,27 +263,27 @@ static const struct disk_replica *count_arrivals(struct watch *w, const struct d
 }
 
 // A move that the broker has given up looks like one that has not begun, so it fails only after --timeout.
-static enum waiting_outcome check_arrived(struct admin *a, void *data, int *status)
+static enum waiting_outcome check_arrived(struct admin *a, void *data, struct admin_result *result)
 {
     struct watch *w = data;
     struct disks now;
     struct progress_counts counts = {0};
-    if ((*status = disks_read(a, w->plan->broker, &now)) == ADMIN_OK) {
+    if (!(*result = disks_read(a, w->plan->broker, &now)).failed) {
         const struct disk_replica *pending = count_arrivals(w, &now, &counts);
         if (!pending)
             return WAITING_DONE;
         progress_sample(&w->progress, counts.bytes);
         progress_draw(&w->progress, counts);
-        *status = admin_refused(a, "broker %d is not moving %s-%d to %s; its log says why", now.broker,
+        *result = admin_failure(a, "broker %d is not moving %s-%d to %s; its log says why", now.broker,
                                 pending->topic, pending->partition, pending->target->path);
     }
     if (kclient_now_ms() - w->working_ms > a->timeout_ms)
         return WAITING_FAILED;
     if (counts.partitions_total > 0) // the progress display says enough
-        a->said.text[0] = 0;
+        *result = admin_failure(a, "%s", "");
     for (int32_t i = 0; i < now.count; i++)
         if (now.items[i].lacks_room)
-            *status = admin_refused(a, "%s has no room: moves fill a disk to %d %%", now.items[i].path,
+            *result = admin_failure(a, "%s has no room: moves fill a disk to %d %%", now.items[i].path,
                                     now.items[i].fill_percent);
     return WAITING_AGAIN;
 }
@@ -292,13 +291,11 @@ static enum waiting_outcome check_arrived(struct admin *a, void *data, int *stat
 static int await_arrivals(struct admin *a, const struct disks *d)
 {
     struct watch w = {d, progress_begin(), kclient_now_ms()};
-    int status = waiting_poll(a, waiting_limit_ms(a), check_arrived, &w);
+    struct admin_result waited = waiting_poll(a, waiting_limit_ms(a), check_arrived, &w);
     progress_clear(&w.progress);
-    if (status != ADMIN_OK && !a->said.text[0])
+    if (waited.failed && !*admin_reason(a, waited))
         return admin_refused(a, "the time of --wait is over; the moves go on");
-    if (status != ADMIN_OK)
-        (void)admin_refused(a, "%s", a->said.text);
-    return status;
+    return admin_report(a, waited);
 }
 
 int disks_run(struct admin *a, const struct disks *d)

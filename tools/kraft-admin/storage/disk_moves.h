@@ -36,7 +36,7 @@ struct disks {
     int32_t replicas_count;        // of them
 };
 
-int disks_read(struct admin *a, broker_id broker, struct disks *out);
+struct admin_result disks_read(struct admin *a, broker_id broker, struct disks *out);
 struct disk *disks_find(const struct disks *d, const char *path); // NULL if the broker has no such directory
 // The same, but prints an error that lists the directories, also for one that is offline.
 struct disk *disks_need(struct admin *a, const struct disks *d, const char *path);

@@ -265,7 +265,9 @@ static const struct entry *list_file_entries(struct admin *a, int32_t *count)
 {
     static const struct kp_manage_set_aside_request all = {0};
     const struct kclient_node_call *calls =
-        kclient_refresh(a->client, &a->err) == 0 ? admin_ask_all(a, KP_API_MANAGE_SET_ASIDE, &all) : NULL;
+        kclient_refresh(a->client, &a->err) == 0
+            ? admin_ask_all(a, ADMIN_NEEDED, KP_API_MANAGE_SET_ASIDE, &all)
+            : NULL;
     struct entry_facts facts = {0};
     size_t asked = 0;
     for (const struct kclient_node_call *call = calls; call; call = call->next)
@@ -286,12 +288,10 @@ static void take_tails(struct admin *a, struct kept_records *k)
     const struct entry *entries = list_file_entries(a, &count);
     struct inventory inv = {0};
     bool has_tails = false;
-    a->muted = true;
     for (int32_t i = 0; i < count; i++)
         has_tails |= entries[i].type == ENTRY_TAIL;
-    if (has_tails && inventory_read_overview(a, &inv) == ADMIN_OK)
-        inventory_measure(a, &inv);
-    a->muted = false;
+    if (has_tails && !inventory_read_overview(a, ADMIN_OPTIONAL, &inv).failed)
+        inventory_measure(a, ADMIN_OPTIONAL, &inv);
     for (int32_t i = 0; i < count; i++) {
         const struct entry *e = &entries[i];
         bool is_last = false;
@@ -326,9 +326,7 @@ void kept_records_find(struct admin *a, struct kept_records *k)
         rc == ERR_UNSUPPORTED ||
         (rc == 0 && (history.error_code == KE_NONE || history.error_code == KE_UNSUPPORTED_VERSION));
     if (rc == 0 && newest_kept(&history) >= 0) {
-        a->muted = true;
-        is_known = inventory_read_overview(a, &inv) == ADMIN_OK;
-        a->muted = false;
+        is_known = !inventory_read_overview(a, ADMIN_OPTIONAL, &inv).failed;
         (void)kclient_refresh(a->client, &a->err);
         ask_brokers(a, &inv, &s);
         for (int i = 0; i < RETRIES_MAX && lags_behind(&s, newest_kept(&history)); i++) {

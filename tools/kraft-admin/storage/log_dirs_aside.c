@@ -36,13 +36,14 @@ static const aside_dir *find_dir(const struct kp_manage_set_aside_response *r, c
     return NULL;
 }
 
-static int report_dir_problems(struct admin *a, const struct kp_manage_set_aside_response *r)
+static struct admin_result dir_problems(struct admin *a, const struct kp_manage_set_aside_response *r)
 {
-    int status = ADMIN_OK;
+    struct admin_result all = ADMIN_SUCCESS;
     for (int32_t i = 0; i < r->dirs_count; i++)
         if (!slice_is_null(r->dirs[i].problem))
-            status = admin_refusal(a, r->dirs[i].path, KE_KAFKA_STORAGE_ERROR, r->dirs[i].problem);
-    return status;
+            (void)admin_result_add(&all, admin_failure_of_refusal(a, r->dirs[i].path, KE_KAFKA_STORAGE_ERROR,
+                                                                  r->dirs[i].problem));
+    return all;
 }
 
 struct kclient_node_call *log_dirs_ask_aside(struct kclient_calls *calls, node_id broker)
@@ -51,7 +52,7 @@ struct kclient_node_call *log_dirs_ask_aside(struct kclient_calls *calls, node_i
     return kclient_calls_add(calls, broker, KP_API_MANAGE_SET_ASIDE, &all);
 }
 
-void log_dirs_add_aside(struct admin *a, const struct kclient_node_call *asked, json_t *rows)
+struct admin_result log_dirs_add_aside(struct admin *a, const struct kclient_node_call *asked, json_t *rows)
 {
     node_id broker = asked->node;
     struct kp_manage_set_aside_response response;
@@ -64,8 +65,8 @@ void log_dirs_add_aside(struct admin *a, const struct kclient_node_call *asked, 
             fill_row(row, broker, find_dir(&response, json_string_value(json_object_get(row, "directory"))));
     }
     if (err != 0 && err != ERR_UNSUPPORTED) // Apache Kafka and earlier releases do not have the API
-        (void)admin_refused(a, "broker %d did not list what is set aside: %s", broker, a->err.text);
-    (void)report_dir_problems(a, &response);
+        return admin_failure(a, "broker %d did not list what is set aside: %s", broker, a->err.text);
+    return dir_problems(a, &response);
 }
 
 void log_dirs_print_aside(json_t *rows)
@@ -113,7 +114,7 @@ static int report_removal(struct admin *a, node_id broker, const struct kp_manag
                                                  {"SIZE", "{bytes/size}"},
                                                  {"RESULT", "{result}"}}};
     const char *success = q->validate_only ? "would be removed" : "removed";
-    int status = report_dir_problems(a, r);
+    int status = admin_report(a, dir_problems(a, r));
     json_t *rows = json_array();
     for (const aside_dir *d = r->dirs; d && d < r->dirs + r->dirs_count; d++) {
         for (int32_t i = 0; i < d->items_count; i++) {

@@ -20,16 +20,20 @@ static const char *broker_name(struct admin *a, const struct disks *d)
 
 // Rewrites the key from what the broker reports, which also drops directories that it no longer has. An
 // offline directory reports no cordon, so it keeps the one that the key gives it.
-static int write_cordons(struct admin *a, const struct disks *d, const struct disk *changed, bool cordoned)
+static struct admin_result write_cordons(struct admin *a, struct admin_patience patience,
+                                         const struct disks *d, const struct disk *changed, bool cordoned)
 {
     struct slice before;
     const char *list = NULL;
-    int status = configs_value(a, CONFIG_RESOURCE_BROKER, broker_name(a, d), CORDON_KEY, &before);
+    struct admin_result result =
+        configs_value(a, patience, CONFIG_RESOURCE_BROKER, broker_name(a, d), CORDON_KEY, &before);
     for (const struct disk *disk = d->items; disk < d->items + d->count; disk++)
         if (disk == changed ? cordoned
                             : disk->cordoned || (before.len > 0 && config_list_has(before, disk->path)))
             list = list ? arena_printf(&a->arena, "%s,%s", list, disk->path) : disk->path;
-    return status ? status : configs_set(a, CONFIG_RESOURCE_BROKER, broker_name(a, d), CORDON_KEY, list);
+    return result.failed
+               ? result
+               : configs_set(a, patience, CONFIG_RESOURCE_BROKER, broker_name(a, d), CORDON_KEY, list);
 }
 
 // Waits until the broker has applied the change, and leaves its directories in `d`.
@@ -37,7 +41,7 @@ static int await_cordon(struct admin *a, struct disks *d, const char *path, bool
 {
     int64_t since = 0;
     do {
-        int status = disks_read(a, d->broker, d);
+        int status = admin_report(a, disks_read(a, d->broker, d));
         const struct disk *disk = disks_find(d, path);
         if (status != ADMIN_OK || !disk || disk->cordoned == cordoned)
             return status;
@@ -50,12 +54,11 @@ static int await_cordon(struct admin *a, struct disks *d, const char *path, bool
 // Without a cordon, which older metadata versions lack, the replicas can still be moved.
 static int cordon(struct admin *a, struct disks *d, const struct disk *disk)
 {
-    a->muted = true;
-    int status = write_cordons(a, d, disk, true);
-    a->muted = false;
-    if (status == ADMIN_OK)
+    struct admin_result result = write_cordons(a, ADMIN_OPTIONAL, d, disk, true);
+    if (!result.failed)
         return await_cordon(a, d, disk->path, true);
-    (void)admin_refused(a, "warning: new replicas may still go to %s: %s", disk->path, a->said.text);
+    (void)admin_refused(a, "warning: new replicas may still go to %s: %s", disk->path,
+                        admin_reason(a, result));
     return ADMIN_OK;
 }
 
@@ -115,13 +118,13 @@ static int plan(struct admin *a, struct disks *d, const char *path, struct disk 
 static void warn_of_metadata(struct admin *a, const struct disks *d, const struct disk *disk)
 {
     struct slice path, dirs;
-    a->muted = true;
-    (void)configs_value(a, CONFIG_RESOURCE_BROKER, broker_name(a, d), "metadata.log.dir", &path);
+    (void)configs_value(a, ADMIN_OPTIONAL, CONFIG_RESOURCE_BROKER, broker_name(a, d), "metadata.log.dir",
+                        &path);
     if (path.len == 0 &&
-        configs_value(a, CONFIG_RESOURCE_BROKER, broker_name(a, d), "log.dirs", &dirs) == ADMIN_OK &&
+        !configs_value(a, ADMIN_OPTIONAL, CONFIG_RESOURCE_BROKER, broker_name(a, d), "log.dirs", &dirs)
+             .failed &&
         dirs.len > 0)
         (void)config_list_next(&dirs, &path);
-    a->muted = false;
     const struct disk *holder = path.len > 0 && path.data[0] == '/'
                                     ? disks_find(d, arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(path)))
                                     : d->items;
@@ -137,7 +140,7 @@ static void warn_of_metadata(struct admin *a, const struct disks *d, const struc
 static int check_empty(struct admin *a, broker_id broker, const char *path)
 {
     struct disks d;
-    int status = disks_read(a, broker, &d);
+    int status = admin_report(a, disks_read(a, broker, &d));
     const struct disk *disk = disks_find(&d, path);
     for (int32_t i = 0; disk && status == ADMIN_OK && i < d.replicas_count; i++)
         if (d.replicas[i].disk == disk || d.replicas[i].copy == disk)
@@ -154,7 +157,7 @@ static int drain(struct admin *a)
     const char *path = admin_need_id(a, "broker", &broker) ? admin_need(a, "directory") : NULL;
     if (!path)
         return ADMIN_USAGE;
-    int status = disks_read(a, broker, &d);
+    int status = admin_report(a, disks_read(a, broker, &d));
     if (status != ADMIN_OK || (status = plan(a, &d, path, &source)) != ADMIN_OK)
         return status;
     warn_of_metadata(a, &d, source);
@@ -163,7 +166,8 @@ static int drain(struct admin *a)
     kept_records_find(a, &kept);
     if (!source->cordoned && !args_flag(&a->args, "dry-run")) {
         status = cordon(a, &d, source);
-        status = status ? status : disks_read(a, broker, &d); // replicas may have arrived meanwhile
+        status = status ? status
+                        : admin_report(a, disks_read(a, broker, &d)); // replicas may have arrived meanwhile
         status = status ? status : plan(a, &d, path, &source);
     }
     status = status ? status : disks_run(a, &d);
@@ -181,12 +185,13 @@ static int undrain(struct admin *a)
     const char *path = admin_need_id(a, "broker", &broker) ? admin_need(a, "directory") : NULL;
     if (!path)
         return ADMIN_USAGE;
-    int status = disks_read(a, broker, &d);
+    int status = admin_report(a, disks_read(a, broker, &d));
     if (status == ADMIN_OK && admin_is_dry(a))
         return dry_run_would(a, "lift any cordon of %s, %s", path,
                              disks_find(&d, path) ? "and stop the moves out of it"
                                                   : "which is not a log directory of the broker");
-    status = status ? status : write_cordons(a, &d, disks_find(&d, path), false);
+    status =
+        status ? status : admin_report(a, write_cordons(a, ADMIN_NEEDED, &d, disks_find(&d, path), false));
     if (status != ADMIN_OK || (status = await_cordon(a, &d, path, false)) != ADMIN_OK)
         return status;
     struct disk *disk = disks_find(&d, path);

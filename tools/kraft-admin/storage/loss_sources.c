@@ -141,7 +141,7 @@ static log_offset ask_log_start(const struct lossy *p)
     struct kclient_offset row = {
         .item = {.name = slice_str(p->topic), .partition = p->index, .node = p->leader}};
     (void)kclient_list_offsets(p->a->client, (struct kclient_offset_query){.timestamp = EARLIEST_TIMESTAMP},
-                               &row, 1, admin_retries(p->a, KCLIENT_BRIEF), &p->a->err);
+                               &row, 1, admin_retries(p->a, ADMIN_NEEDED, KCLIENT_BRIEF), &p->a->err);
     return row.offset;
 }
 

@@ -56,7 +56,8 @@ static int find_losses(struct admin *a, struct listing *l)
         return admin_usage(a, "--partition needs a topic");
     l->request = (struct kp_describe_losses_request){.topic = topic ? slice_str(topic) : SLICE_NULL,
                                                      .partition_index = (int32_t)partition};
-    int status = admin_call_controller(a, KP_API_DESCRIBE_LOSSES, &l->request, &l->response);
+    int status = admin_report(
+        a, admin_call_controller(a, ADMIN_NEEDED, KP_API_DESCRIBE_LOSSES, &l->request, &l->response));
     if (status == ADMIN_OK && l->response.error_code)
         return admin_refusal(a, subject_of(l), l->response.error_code, l->response.error_message);
     return status;
@@ -208,7 +209,8 @@ static int send_confirmation(struct admin *a, const struct listing *l, int32_t *
     struct kp_confirm_losses_response response;
     int64_t confirmed = 0;
     do {
-        int status = admin_call_controller(a, KP_API_CONFIRM_LOSSES, &request, &response);
+        int status = admin_report(
+            a, admin_call_controller(a, ADMIN_NEEDED, KP_API_CONFIRM_LOSSES, &request, &response));
         if (status != ADMIN_OK)
             return status;
         if (response.error_code)

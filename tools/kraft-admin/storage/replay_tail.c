@@ -272,11 +272,11 @@ static const char *find_doubt(const struct search *s, const struct consumer *c)
         return "it no longer has all that was written since the fork";
     if (s->present >= s->end - s->fork)
         return NULL;
-    bool keeps_tombstones = s->forked_at >= 0 && c->purged_below <= s->fork &&
-                            configs_value(c->a, CONFIG_RESOURCE_TOPIC, c->topics->name, "delete.retention.ms",
-                                          &text) == ADMIN_OK &&
-                            config_read_long(text, &retention_ms) &&
-                            group_wall_ms() - s->forked_at < retention_ms;
+    bool keeps_tombstones =
+        s->forked_at >= 0 && c->purged_below <= s->fork &&
+        admin_report(c->a, configs_value(c->a, ADMIN_NEEDED, CONFIG_RESOURCE_TOPIC, c->topics->name,
+                                         "delete.retention.ms", &text)) == ADMIN_OK &&
+        config_read_long(text, &retention_ms) && group_wall_ms() - s->forked_at < retention_ms;
     return keeps_tombstones ? NULL
                             : "it has been compacted since the fork, and may have forgotten deletions after "
                               "delete.retention.ms";
@@ -412,7 +412,8 @@ int replay_tail_find_newer(struct replay_tail *t)
     if (overwrites && !begins_below)
         return ADMIN_OK;
     struct slice policy;
-    int status = configs_value(t->a, CONFIG_RESOURCE_TOPIC, t->topic, "cleanup.policy", &policy);
+    int status = admin_report(
+        t->a, configs_value(t->a, ADMIN_NEEDED, CONFIG_RESOURCE_TOPIC, t->topic, "cleanup.policy", &policy));
     if (status != ADMIN_OK || policy.len == 0 ||
         !memmem(policy.data, policy.len, "compact", strlen("compact")))
         return status;

@@ -33,7 +33,8 @@ static const struct view table = {.empty = "no partition has an unconfirmed rest
 static int find_restores(struct admin *a, struct slice topic, listing *out)
 {
     const struct kp_describe_restores_request request = {.topic = topic};
-    int status = admin_call_controller(a, KP_API_DESCRIBE_RESTORES, &request, out);
+    int status =
+        admin_report(a, admin_call_controller(a, ADMIN_NEEDED, KP_API_DESCRIBE_RESTORES, &request, out));
     if (status == ADMIN_OK && out->error_code)
         return admin_refusal(a, slice_is_null(topic) ? SLICE_LIT("cluster") : topic, out->error_code,
                              out->error_message);
@@ -95,7 +96,8 @@ static int send_confirmation(struct admin *a, struct slice topic, const listing 
             request.up_to_id = l->restores[i].id;
     struct kp_confirm_restores_response response;
     do {
-        int status = admin_call_controller(a, KP_API_CONFIRM_RESTORES, &request, &response);
+        int status = admin_report(
+            a, admin_call_controller(a, ADMIN_NEEDED, KP_API_CONFIRM_RESTORES, &request, &response));
         if (status != ADMIN_OK)
             return status;
         if (response.error_code)

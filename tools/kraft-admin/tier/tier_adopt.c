@@ -15,24 +15,26 @@ struct adoption {
     int64_t store_id; // the new identity
 };
 
-static int describe_store(struct admin *a, broker_id id, struct kp_describe_tier_response *out)
+static struct admin_result describe_store(struct admin *a, broker_id id,
+                                          struct kp_describe_tier_response *out)
 {
     const struct kp_describe_tier_request no_topic = {.topic = SLICE_LIT("")};
     int err = admin_call_node(a, id, KP_API_DESCRIBE_TIER, -1, &no_topic, out);
     if (err != 0)
-        return admin_failed(a, err);
-    return out->error_code ? admin_refusal(a, SLICE_LIT("store"), out->error_code, SLICE_NULL) : ADMIN_OK;
+        return admin_failure_of_call(a, err);
+    return out->error_code ? admin_failure_of_refusal(a, SLICE_LIT("store"), out->error_code, SLICE_NULL)
+                           : ADMIN_SUCCESS;
 }
 
-static enum waiting_outcome check_marked(struct admin *a, void *data, int *status)
+static enum waiting_outcome check_marked(struct admin *a, void *data, struct admin_result *result)
 {
     const struct adoption *adoption = data;
     struct kp_describe_tier_response r;
-    *status = describe_store(a, adoption->broker, &r);
-    if (*status == ADMIN_OK && r.store_id != adoption->store_id)
-        *status = admin_refused(a, "broker %d has not written the new identity to its store yet; see its log",
+    *result = describe_store(a, adoption->broker, &r);
+    if (!result->failed && r.store_id != adoption->store_id)
+        *result = admin_failure(a, "broker %d has not written the new identity to its store yet; see its log",
                                 adoption->broker);
-    return *status == ADMIN_OK ? WAITING_DONE : WAITING_AGAIN;
+    return !result->failed ? WAITING_DONE : WAITING_AGAIN;
 }
 
 static int tier_adopt(struct admin *a)
@@ -43,7 +45,7 @@ static int tier_adopt(struct admin *a)
     struct kp_adopt_store_response r;
     if (!admin_need_id(a, "broker", &adoption.broker))
         return ADMIN_USAGE;
-    int status = describe_store(a, adoption.broker, &before);
+    int status = admin_report(a, describe_store(a, adoption.broker, &before));
     if (status != ADMIN_OK)
         return status;
     if (slice_is_null(before.location))
@@ -61,10 +63,11 @@ static int tier_adopt(struct admin *a)
         return admin_refusal(a, SLICE_LIT("store"), r.error_code, r.error_message);
     json_t *answer = json_pack("{s:i, s:o}", "broker", adoption.broker, "store", admin_text(before.location));
     adoption.store_id = r.store_id;
-    if (waiting_poll(a, a->timeout_ms, check_marked, &adoption) == ADMIN_OK)
+    struct admin_result waited = waiting_poll(a, a->timeout_ms, check_marked, &adoption);
+    if (!waited.failed)
         return admin_print(a, answer, &view);
     json_decref(answer);
-    return admin_refused(a, "%s", a->said.text);
+    return admin_refused(a, "%s", admin_reason(a, waited));
 }
 
 static const struct args_option options[] = {

@@ -328,7 +328,7 @@ static void print_outcome(struct admin *a, const struct restore *r)
                       &view);
 }
 
-static enum waiting_outcome check_serving(struct admin *a, void *data, int *status)
+static enum waiting_outcome check_serving(struct admin *a, void *data, struct admin_result *result)
 {
     const struct restore *r = data;
     struct kp_metadata_response m;
@@ -336,14 +336,14 @@ static enum waiting_outcome check_serving(struct admin *a, void *data, int *stat
     int err = admin_find_leaders(a, r->name, &m);
     if (err == 0)
         err = offsets_try(a, &m.topics[0], OFFSET_LATEST, false, &ends);
-    *status = err == 0 ? ADMIN_OK : admin_failed(a, err);
-    for (int32_t i = 0; err == 0 && *status == ADMIN_OK && i < m.topics[0].partitions_count; i++) {
+    *result = err == 0 ? ADMIN_SUCCESS : admin_failure_of_call(a, err);
+    for (int32_t i = 0; err == 0 && !result->failed && i < m.topics[0].partitions_count; i++) {
         int32_t index = ends[i].partition;
         if (index >= 0 && index < r->source.partition_count &&
             (ends[i].error != KE_NONE || ends[i].offset < r->heads[index].end))
-            *status = admin_refused(a, "not every partition is being served yet");
+            *result = admin_failure(a, "not every partition is being served yet");
     }
-    return *status == ADMIN_OK ? WAITING_DONE : WAITING_AGAIN;
+    return !result->failed ? WAITING_DONE : WAITING_AGAIN;
 }
 
 static int tier_restore(struct admin *a)
@@ -370,7 +370,7 @@ static int tier_restore(struct admin *a)
     if (status != ADMIN_OK)
         return status;
     warn_of_losses(a, &r);
-    if (!r.request.validate_only && waiting_poll(a, a->timeout_ms, check_serving, &r) != ADMIN_OK)
+    if (!r.request.validate_only && waiting_poll(a, a->timeout_ms, check_serving, &r).failed)
         status =
             admin_refused(a, "the topic was created, but not every partition is served within --timeout. "
                              "Check that all brokers reach the store: 'kraft-admin tier check'");

@@ -237,7 +237,7 @@ static int tier_status(struct admin *a)
 {
     struct survey s = {.a = a, .topic = args_value(&a->args, "topic")};
     struct kp_metadata_response m;
-    int status = admin_metadata(a, s.topic, &m);
+    int status = admin_report(a, admin_metadata(a, ADMIN_NEEDED, s.topic, &m));
     if (status != ADMIN_OK)
         return status;
     int err = kclient_refresh(a->client, &a->err);

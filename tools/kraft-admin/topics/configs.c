@@ -85,20 +85,22 @@ static node_id broker_of(struct slice name)
 
 // A broker describes and validates only its own configs and loggers. Stored configs of a broker that is down
 // can be changed through any other, and a controller listener, which has no Metadata API, is used directly.
-static int call_owner(struct admin *a, int8_t type, struct slice name, int api, const void *q, void *r)
+static int call_owner(struct admin *a, struct admin_patience patience, int8_t type, struct slice name,
+                      int api, const void *q, void *r)
 {
     struct kclient_conn *conn;
     node_id id =
         type == CONFIG_RESOURCE_BROKER || type == CONFIG_RESOURCE_BROKER_LOGGER ? broker_of(name) : -1;
-    int rc = id < 0 ? ERR_UNSUPPORTED : kclient_node(a->client, id, &conn, &a->err);
+    int rc = id < 0 ? ERR_UNSUPPORTED : kclient_node_within(a->client, patience.limits, id, &conn, &a->err);
     if (rc == 0)
-        return kclient_call(conn, api, -1, q, r, &a->arena, &a->err);
+        return kclient_call_within(conn, patience.limits, api, -1, q, r, &a->arena, &a->err);
     bool stored = type == CONFIG_RESOURCE_BROKER && api == KP_API_INCREMENTAL_ALTER_CONFIGS;
-    return stored || rc == ERR_UNSUPPORTED ? admin_call(a, api, q, r) : rc;
+    return stored || rc == ERR_UNSUPPORTED ? admin_call_within(a, patience, api, q, r) : rc;
 }
 
-int configs_fetch(struct admin *a, int8_t type, struct slice name, bool documentation,
-                  struct kp_describe_configs_response *r)
+struct admin_result configs_fetch(struct admin *a, struct admin_patience patience, int8_t type,
+                                  struct slice name, bool documentation,
+                                  struct kp_describe_configs_response *r)
 {
     struct kp_describe_configs_request q;
     struct kp_describe_configs_request_describe_configs_resource resource;
@@ -111,16 +113,16 @@ int configs_fetch(struct admin *a, int8_t type, struct slice name, bool document
     q.resources_count = 1;
     q.include_documentation = documentation;
     q.include_synonyms = a->json;
-    int rc = call_owner(a, type, name, KP_API_DESCRIBE_CONFIGS, &q, r);
+    int rc = call_owner(a, patience, type, name, KP_API_DESCRIBE_CONFIGS, &q, r);
     if (rc)
-        return admin_failed(a, rc);
+        return admin_failure_of_call(a, rc);
     for (int32_t i = 0; i < r->results_count; i++)
         if (r->results[i].error_code)
-            return admin_refusal(a, name.len ? name : SLICE_LIT("all brokers"), r->results[i].error_code,
-                                 r->results[i].error_message);
+            return admin_failure_of_refusal(a, name.len ? name : SLICE_LIT("all brokers"),
+                                            r->results[i].error_code, r->results[i].error_message);
     if (r->results_count != 1)
-        return admin_refused(a, SLICE_FMT ": missing from the response", SLICE_ARG(name));
-    return ADMIN_OK;
+        return admin_failure(a, SLICE_FMT ": missing from the response", SLICE_ARG(name));
+    return ADMIN_SUCCESS;
 }
 
 static void take_own(const struct kp_describe_configs_response_describe_configs_result *r, int source,
@@ -132,17 +134,19 @@ static void take_own(const struct kp_describe_configs_response_describe_configs_
                                  admin_text(r->configs[i].value));
 }
 
-static int own_configs(struct admin *a, int8_t type, int source, struct slice name, json_t *out)
+static struct admin_result own_configs(struct admin *a, int8_t type, int source, struct slice name,
+                                       json_t *out)
 {
     struct kp_describe_configs_response r;
-    int status = configs_fetch(a, type, name, false, &r);
-    if (status == ADMIN_OK)
+    struct admin_result result = configs_fetch(a, ADMIN_NEEDED, type, name, false, &r);
+    if (!result.failed)
         take_own(r.results, source, out);
-    return status;
+    return result;
 }
 
-void configs_fetch_topics(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topics,
-                          size_t count, struct kp_describe_configs_response *r)
+void configs_fetch_topics(struct admin *a, struct admin_patience patience,
+                          const struct kp_metadata_response_metadata_response_topic *topics, size_t count,
+                          struct kp_describe_configs_response *r)
 {
     struct kp_describe_configs_request q = {.resources =
                                                 arena_alloc(&a->arena, (count + 1) * sizeof *q.resources),
@@ -152,7 +156,7 @@ void configs_fetch_topics(struct admin *a, const struct kp_metadata_response_met
             .resource_type = CONFIG_RESOURCE_TOPIC,
             .resource_name = topics[i].name,
             .configuration_keys_count = -1};
-    if (count == 0 || admin_call(a, KP_API_DESCRIBE_CONFIGS, &q, r) != 0)
+    if (count == 0 || admin_call_within(a, patience, KP_API_DESCRIBE_CONFIGS, &q, r) != 0)
         *r = (struct kp_describe_configs_response){0};
 }
 
@@ -194,27 +198,29 @@ void configs_read_ahead(struct admin *a, json_t *topics)
     arena_fini(&scratch);
 }
 
-int configs_of_topic(struct admin *a, const json_t *read_ahead, struct slice topic, json_t *out)
+struct admin_result configs_of_topic(struct admin *a, const json_t *read_ahead, struct slice topic,
+                                     json_t *out)
 {
     if (json_object_update(out, json_object_getn(read_ahead, (const char *)topic.data, topic.len)) == 0)
-        return ADMIN_OK;
+        return ADMIN_SUCCESS;
     return own_configs(a, CONFIG_RESOURCE_TOPIC, SOURCE_TOPIC, topic, out);
 }
 
-int configs_of_group(struct admin *a, struct slice group, json_t *out)
+struct admin_result configs_of_group(struct admin *a, struct slice group, json_t *out)
 {
     return own_configs(a, CONFIG_RESOURCE_GROUP, SOURCE_GROUP, group, out);
 }
 
-int configs_value(struct admin *a, int8_t type, const char *name, const char *key, struct slice *out)
+struct admin_result configs_value(struct admin *a, struct admin_patience patience, int8_t type,
+                                  const char *name, const char *key, struct slice *out)
 {
     struct kp_describe_configs_response r;
-    int status = configs_fetch(a, type, slice_str(name), false, &r);
+    struct admin_result result = configs_fetch(a, patience, type, slice_str(name), false, &r);
     *out = SLICE_NULL;
-    for (int32_t i = 0; status == ADMIN_OK && i < r.results[0].configs_count; i++)
+    for (int32_t i = 0; !result.failed && i < r.results[0].configs_count; i++)
         if (slice_equal_str(r.results[0].configs[i].name, key))
             *out = r.results[0].configs[i].value;
-    return status;
+    return result;
 }
 
 // Which resource the options name. False: none, or several; an error was printed.
@@ -275,7 +281,7 @@ static int configs_describe(struct admin *a)
     bool found = false, any_overruled = false;
     if (!resource_of(a, &type, &name))
         return ADMIN_USAGE;
-    int status = configs_fetch(a, type, slice_str(name), docs, &r);
+    int status = admin_report(a, configs_fetch(a, ADMIN_NEEDED, type, slice_str(name), docs, &r));
     if (status)
         return status;
     json_t *rows = json_array();
@@ -355,7 +361,8 @@ struct slice configs_expand_units(struct admin *a, int8_t type, struct slice key
                          : value);
 }
 
-int configs_set(struct admin *a, int8_t type, const char *name, const char *key, const char *value)
+struct admin_result configs_set(struct admin *a, struct admin_patience patience, int8_t type,
+                                const char *name, const char *key, const char *value)
 {
     struct kp_incremental_alter_configs_request_alterable_config config = {
         .name = slice_str(key),
@@ -365,12 +372,13 @@ int configs_set(struct admin *a, int8_t type, const char *name, const char *key,
         .resource_type = type, .resource_name = slice_str(name), .configs = &config, .configs_count = 1};
     struct kp_incremental_alter_configs_request q = {.resources = &resource, .resources_count = 1};
     struct kp_incremental_alter_configs_response r;
-    int rc = call_owner(a, type, resource.resource_name, KP_API_INCREMENTAL_ALTER_CONFIGS, &q, &r);
+    int rc = call_owner(a, patience, type, resource.resource_name, KP_API_INCREMENTAL_ALTER_CONFIGS, &q, &r);
     if (rc)
-        return admin_failed(a, rc);
+        return admin_failure_of_call(a, rc);
     return r.responses_count > 0 && r.responses[0].error_code
-               ? admin_refusal(a, config.name, r.responses[0].error_code, r.responses[0].error_message)
-               : ADMIN_OK;
+               ? admin_failure_of_refusal(a, config.name, r.responses[0].error_code,
+                                          r.responses[0].error_message)
+               : ADMIN_SUCCESS;
 }
 
 int configs_send(struct admin *a,
@@ -383,7 +391,8 @@ int configs_send(struct admin *a,
     struct slice name = resource->resource_name;
     if (resource->resource_type == CONFIG_RESOURCE_BROKER)
         force_if_asked(a, &q.unknown_tags);
-    int rc = call_owner(a, resource->resource_type, name, KP_API_INCREMENTAL_ALTER_CONFIGS, &q, &r);
+    int rc =
+        call_owner(a, ADMIN_NEEDED, resource->resource_type, name, KP_API_INCREMENTAL_ALTER_CONFIGS, &q, &r);
     if (rc)
         return admin_failed(a, rc);
     for (int32_t i = 0; i < r.responses_count; i++)
@@ -446,7 +455,7 @@ static struct slice roles_of(struct admin *a, struct slice node)
                                                                              .configuration_keys_count = 1};
     struct kp_describe_configs_request q = {.resources = &resource, .resources_count = 1};
     struct kp_describe_configs_response r;
-    if (call_owner(a, CONFIG_RESOURCE_BROKER, node, KP_API_DESCRIBE_CONFIGS, &q, &r) != 0 ||
+    if (call_owner(a, ADMIN_NEEDED, CONFIG_RESOURCE_BROKER, node, KP_API_DESCRIBE_CONFIGS, &q, &r) != 0 ||
         r.results_count != 1 || r.results[0].configs_count != 1)
         return SLICE_NULL;
     return r.results[0].configs[0].value;

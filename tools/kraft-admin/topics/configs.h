@@ -29,14 +29,17 @@ int configs_carry_out(struct admin *a,
 // All three, with the question at a terminal.
 int configs_change(struct admin *a, int8_t type, const char *name, const char *set, const char *unset);
 
-// Sets one config, or deletes it for a NULL value, and prints only errors. ADMIN_OK or an exit code.
-int configs_set(struct admin *a, int8_t type, const char *name, const char *key, const char *value);
+// Sets one config, or deletes it for a NULL value.
+struct admin_result configs_set(struct admin *a, struct admin_patience patience, int8_t type,
+                                const char *name, const char *key, const char *value);
 struct kp_describe_configs_response;
-// All configs of one resource, as the response's only result. ADMIN_OK or an exit code.
-int configs_fetch(struct admin *a, int8_t type, struct slice name, bool documentation,
-                  struct kp_describe_configs_response *r);
-// The value in effect; null if there is none. ADMIN_OK or an exit code.
-int configs_value(struct admin *a, int8_t type, const char *name, const char *key, struct slice *out);
+// All configs of one resource, as the response's only result.
+struct admin_result configs_fetch(struct admin *a, struct admin_patience patience, int8_t type,
+                                  struct slice name, bool documentation,
+                                  struct kp_describe_configs_response *r);
+// The value in effect; null if there is none.
+struct admin_result configs_value(struct admin *a, struct admin_patience patience, int8_t type,
+                                  const char *name, const char *key, struct slice *out);
 // Turns "7d" or "1GiB" into the number that a time or size key takes. Other values stay as they are.
 struct slice configs_expand_units(struct admin *a, int8_t type, struct slice key, const char *value);
 
@@ -44,16 +47,18 @@ struct slice configs_expand_units(struct admin *a, int8_t type, struct slice key
 json_t *configs_value_json(struct admin *a, struct slice name, struct slice value);
 
 // All configs of some topics, in one request. Prints nothing; after a failure the response is empty.
-void configs_fetch_topics(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topics,
-                          size_t count, struct kp_describe_configs_response *r);
+void configs_fetch_topics(struct admin *a, struct admin_patience patience,
+                          const struct kp_metadata_response_metadata_response_topic *topics, size_t count,
+                          struct kp_describe_configs_response *r);
 // NULL if the response lacks the topic, or has an error for it.
 const struct kp_describe_configs_response_describe_configs_result *
 configs_find_topic(const struct kp_describe_configs_response *r, struct slice topic);
 // Reads the own configs of many topics in few requests. `topics` has a null under each name, which becomes an
 // object unless that topic fails. Prints nothing.
 void configs_read_ahead(struct admin *a, json_t *topics);
-// Puts the configs that are set on the topic or group itself into `out`. ADMIN_OK or an exit code.
-int configs_of_topic(struct admin *a, const json_t *read_ahead, struct slice topic, json_t *out);
-int configs_of_group(struct admin *a, struct slice group, json_t *out);
+// Puts the configs that are set on the topic or group itself into `out`.
+struct admin_result configs_of_topic(struct admin *a, const json_t *read_ahead, struct slice topic,
+                                     json_t *out);
+struct admin_result configs_of_group(struct admin *a, struct slice group, json_t *out);
 
 #endif

@@ -44,7 +44,7 @@ int topics_elect_preview(struct admin *a, const char *topic, int32_t only, bool 
                                                  {"CANDIDATES", "{candidates|none}"},
                                                  {"OUTCOME", "{outcome}"}}};
     struct kp_metadata_response m;
-    int status = admin_metadata(a, topic, &m);
+    int status = admin_report(a, admin_metadata(a, ADMIN_NEEDED, topic, &m));
     if (status)
         return status;
     json_t *rows = json_array();

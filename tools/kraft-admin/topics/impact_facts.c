@@ -23,7 +23,7 @@
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/topics/configs.h"
 
-#define FACT_TIMEOUT_MS 5000
+#define FACT_PATIENCE ADMIN_OPTIONAL_WITHIN(5000)
 #define BATCH_TOPICS 50 // whose answers from all brokers are in memory together
 
 typedef struct kp_metadata_response_metadata_response_topic listed_topic;
@@ -31,7 +31,7 @@ typedef struct kp_incremental_alter_configs_request_alter_configs_resource confi
 
 struct survey {
     struct admin *a;
-    bool was_muted;
+    struct admin_patience patience;
     struct kp_metadata_response metadata; // empty if it cannot be read
     bool *silent;                         // for each of its brokers: it has failed, and is not asked again
     bool lacks_inventory;                 // the same for the controller
@@ -51,29 +51,15 @@ struct span {
     int32_t count;
 };
 
-// Begins a survey that needs no metadata.
-static void survey_mute(struct survey *s, struct admin *a)
-{
-    *s = (struct survey){.a = a, .was_muted = a->muted};
-    a->muted = true;
-    kclient_set_timeout(a->client, FACT_TIMEOUT_MS < a->timeout_ms ? FACT_TIMEOUT_MS : a->timeout_ms);
-}
-
-// `topic` NULL: all. False if the metadata cannot be read. survey_end must follow either way.
+// `topic` NULL: all. False if the metadata cannot be read.
 static bool survey_begin(struct survey *s, struct admin *a, const char *topic)
 {
-    survey_mute(s, a);
-    bool listed = admin_metadata(a, topic, &s->metadata) == ADMIN_OK;
+    *s = (struct survey){.a = a, .patience = FACT_PATIENCE};
+    bool listed = !admin_metadata(a, s->patience, topic, &s->metadata).failed;
     if (!listed)
         s->metadata = (struct kp_metadata_response){0};
     s->silent = arena_zalloc(&a->arena, (size_t)s->metadata.brokers_count * sizeof *s->silent + 1);
     return listed;
-}
-
-static void survey_end(struct survey *s)
-{
-    kclient_set_timeout(s->a->client, s->a->timeout_ms);
-    s->a->muted = s->was_muted;
 }
 
 // `broker` is an index into the metadata's brokers.
@@ -86,8 +72,9 @@ static void add_call(struct survey *s, struct kclient_calls *calls, int32_t brok
 }
 
 // A broker that lacks the API does not count as silent for that.
-static const struct kclient_node_call *run_calls(struct survey *s, const struct kclient_calls *calls)
+static const struct kclient_node_call *run_calls(struct survey *s, struct kclient_calls *calls)
 {
+    calls->limits = s->patience.limits;
     for (const struct kclient_node_call *call = kclient_calls_run(s->a->client, calls); call;
          call = call->next)
         *(bool *)call->data |= call->err != 0 && call->err != ERR_UNSUPPORTED;
@@ -233,9 +220,10 @@ static struct impact_undo fetch_undo(struct admin *a, struct slice topic)
     const struct kp_describe_history_request q = {.id = -1, .for_preview = true, .topic = topic};
     struct kp_describe_history_response r;
     struct kclient_conn *conn = NULL;
-    int rc = kclient_any(a->client, &conn, &a->err);
+    int rc = kclient_any_within(a->client, FACT_PATIENCE.limits, &conn, &a->err);
     if (rc == 0) // unlike admin_call, it does not wait for a quorum
-        rc = kclient_call(conn, KP_API_DESCRIBE_HISTORY, -1, &q, &r, &a->arena, &a->err);
+        rc = kclient_call_within(conn, FACT_PATIENCE.limits, KP_API_DESCRIBE_HISTORY, -1, &q, &r, &a->arena,
+                                 &a->err);
     if (rc == 0 && r.error_code == KE_NONE)
         return (struct impact_undo){
             .ms = r.undo_ms, .tiered = r.is_tiered, .copy = r.is_copy, .mirrored = r.was_mirrored};
@@ -268,7 +256,7 @@ static void fetch_offsets(struct survey *s, struct batch *b, int place, int64_t 
             fetch_sizes(s, topics, changes, count);
         for (size_t t = 0; t < count; t++)
             topics[t] = without_silent_leaders(s, &topics[t]);
-        const struct partition_offset *found = offsets_try_all(s->a, topics, count, timestamp);
+        const struct partition_offset *found = offsets_try_all(s->a, s->patience, topics, count, timestamp);
         for (size_t t = 0; t < count; t++)
             for (int32_t i = 0; i < topics[t].partitions_count; i++, found++)
                 if (found->error == KE_NONE)
@@ -406,7 +394,7 @@ static void fetch_uncounted(struct survey *s, struct impact_change *c)
         return;
     struct inventory inv;
     const char *topic = arena_printf(&s->a->arena, SLICE_FMT, SLICE_ARG(c->subject));
-    s->lacks_inventory = inventory_read(s->a, topic, INVENTORY_ALL, &inv) != ADMIN_OK;
+    s->lacks_inventory = inventory_read(s->a, s->patience, topic, INVENTORY_ALL, &inv).failed;
     for (int32_t i = 0; !s->lacks_inventory && i < c->partitions_count; i++) {
         const struct inventory_partition *p = inventory_partition(&inv, c->subject, c->partitions[i].index);
         if (p && p->info->replicas_count == c->partitions[i].replicas)
@@ -604,7 +592,6 @@ void impact_of_configs(struct admin *a, const config_changes *changes)
         report_cutoffs(&s, &edits, only);
     if (reaches_topics)
         report_configs(&s, &edits, only);
-    survey_end(&s);
 }
 
 void impact_of_resuming(struct admin *a, const char *topic)
@@ -616,7 +603,6 @@ void impact_of_resuming(struct admin *a, const char *topic)
     else
         impact_report_add(
             a, &(struct impact_change){IMPACT_CONFIGS, slice_str(topic), .cleanup.unknown = true}, NULL);
-    survey_end(&s);
 }
 
 // ---- other changes
@@ -634,11 +620,8 @@ void impact_of_election(struct admin *a, const listed_topic *topic, int32_t inde
 
 int impact_check_protection(struct admin *a, const char *topic, enum protected_from change)
 {
-    struct survey s;
     struct slice value = SLICE_NULL;
-    survey_mute(&s, a);
-    (void)configs_value(a, CONFIG_RESOURCE_TOPIC, topic, PROTECTED_KEY, &value);
-    survey_end(&s);
+    (void)configs_value(a, FACT_PATIENCE, CONFIG_RESOURCE_TOPIC, topic, PROTECTED_KEY, &value);
     if (!protection_is_on(value))
         return ADMIN_OK;
     return admin_refusal(a, slice_str(topic), KE_POLICY_VIOLATION,
@@ -648,24 +631,18 @@ int impact_check_protection(struct admin *a, const char *topic, enum protected_f
 void impact_of_offsets(struct admin *a, struct impact_change change, const struct impact_undo **known,
                        json_t *row)
 {
-    struct survey s;
-    survey_mute(&s, a);
     if (impact_wants_undo(&change)) {
         change.undo = *known ? **known : fetch_undo(a, SLICE_LIT(""));
         *known = arena_dup(&a->arena, &change.undo, sizeof change.undo);
     }
-    survey_end(&s);
     impact_report_add(a, &change, row);
 }
 
 json_t *impact_undo_of_reset(struct admin *a, bool share, int64_t replaced)
 {
-    struct survey s;
     struct impact_undo undo = {.share = share};
-    survey_mute(&s, a);
     if (!share && replaced > 0)
         undo = fetch_undo(a, SLICE_LIT(""));
-    survey_end(&s);
     return undo_outlook_of_reset(undo, replaced);
 }
 
@@ -673,11 +650,10 @@ static void report_deletions(struct admin *a, const json_t *names, const json_t 
 {
     struct kp_metadata_request q = {.topics = arena_zalloc(&a->arena, BATCH_TOPICS * sizeof *q.topics)};
     struct batch b = {0};
-    struct survey s;
+    struct survey s = {.a = a, .patience = FACT_PATIENCE};
     for (size_t i = first; i < json_array_size(names) && q.topics_count < BATCH_TOPICS; i++)
         q.topics[q.topics_count++].name = slice_str(json_string_value(json_array_get(names, i)));
-    survey_mute(&s, a);
-    if (admin_call(a, KP_API_METADATA, &q, &s.metadata) != 0)
+    if (admin_call_within(a, s.patience, KP_API_METADATA, &q, &s.metadata) != 0)
         s.metadata = (struct kp_metadata_response){0};
     s.silent = arena_zalloc(&a->arena, ((size_t)s.metadata.brokers_count + 1) * sizeof *s.silent);
     for (int32_t i = 0; i < q.topics_count; i++) {
@@ -694,7 +670,6 @@ static void report_deletions(struct admin *a, const json_t *names, const json_t 
             impact_report_add(a, &c, row);
     }
     fetch_and_report(&s, &b);
-    survey_end(&s);
 }
 
 void impact_of_deletions(struct admin *a, const json_t *names, const json_t *rows)
@@ -721,7 +696,6 @@ void impact_of_trim(struct admin *a, const listed_topic *topic, const struct par
         else if (cuts[i].error == KE_OFFSET_OUT_OF_RANGE || cuts[i].error == KE_POLICY_VIOLATION)
             c->partitions[i].offsets[IMPACT_CUT] = 0; // a refused trim removes nothing
     fetch_and_report(&s, &b);
-    survey_end(&s);
 }
 
 // The controller tells the replicas, because a broker's metadata counts those that are leaving too. Without
@@ -732,8 +706,8 @@ void impact_of_replicas(struct admin *a, const char *topic, partition_id only, i
     struct inventory inv;
     struct survey s;
     bool listed = survey_begin(&s, a, topic);
-    kclient_set_timeout(a->client, a->timeout_ms);
-    (void)inventory_read(a, topic, INVENTORY_ALL, &inv);
+    s.patience = ADMIN_OPTIONAL;
+    (void)inventory_read(a, s.patience, topic, INVENTORY_ALL, &inv);
     c.partitions = arena_alloc(&a->arena, (size_t)inv.partitions_count * sizeof *c.partitions + 1);
     for (int32_t i = 0; i < inv.partitions_count; i++) {
         const partition_info *p = inv.partitions[i].info;
@@ -744,7 +718,6 @@ void impact_of_replicas(struct admin *a, const char *topic, partition_id only, i
     if (listed)
         fetch_sizes(&s, s.metadata.topics, (struct impact_change *[]){&c}, 1);
     impact_report_add(a, &c, NULL);
-    survey_end(&s);
 }
 
 static bool lists_broker(const json_t *move, const char *key, broker_id id)
@@ -820,6 +793,5 @@ bool impact_of_moves(struct admin *a, const json_t *moves)
     }
     for (const struct kclient_node_call *call = run_calls(&s, &calls); call; call = call->next)
         found |= report_cutoffs_of_moves(&s, call, moves);
-    survey_end(&s);
     return found;
 }

@@ -36,23 +36,21 @@ int32_t min_isr_find(const config_changes *changes)
     return -1;
 }
 
-int min_isr_plan(struct admin *a, const char *topic, int32_t factor, config_changes *changes,
-                 struct min_isr_order *out)
+struct admin_result min_isr_plan(struct admin *a, struct admin_patience patience, const char *topic,
+                                 int32_t factor, config_changes *changes, struct min_isr_order *out)
 {
     *out = (struct min_isr_order){.topic = topic};
     int32_t at = min_isr_find(changes);
     if (at < 0 && factor == 0)
-        return ADMIN_OK;
+        return ADMIN_SUCCESS;
     // Apache Kafka lacks this request, and also those that change a factor.
     struct inventory inv;
-    bool muted = a->muted;
-    a->muted = muted || factor == 0;
-    int status = inventory_read(a, topic, INVENTORY_ALL, &inv);
-    a->muted = muted;
-    if (status != ADMIN_OK)
-        return factor == 0 ? ADMIN_OK : status;
+    patience.is_optional |= factor == 0;
+    struct admin_result result = inventory_read(a, patience, topic, INVENTORY_ALL, &inv);
+    if (result.failed)
+        return factor == 0 ? ADMIN_SUCCESS : result;
     if (inventory_has_steady_min_isr(&inv))
-        return ADMIN_OK;
+        return ADMIN_SUCCESS;
     struct replica_counts now = count_replicas(&inv);
     out->factor = factor > 0 ? factor : now.target;
     int64_t wanted = at < 0 ? now.limit : INT64_MAX; // a default may be any number
@@ -63,12 +61,12 @@ int min_isr_plan(struct admin *a, const char *topic, int32_t factor, config_chan
     out->meanwhile = wanted > 0 && wanted < now.limit ? (int32_t)wanted : now.limit;
     out->pauses = out->factor > now.target && out->meanwhile > now.complete;
     if (!out->waits)
-        return ADMIN_OK;
+        return ADMIN_SUCCESS;
     out->final = changes->configs[at].value;
     changes->configs_count--;
     memmove(&changes->configs[at], &changes->configs[at + 1],
             (size_t)(changes->configs_count - at) * sizeof *changes->configs);
-    return ADMIN_OK;
+    return ADMIN_SUCCESS;
 }
 
 // The command that makes the last step, for a run that does not get there.
@@ -99,7 +97,7 @@ bool min_isr_confirm_pause(struct admin *a)
 static int check_arrival(struct admin *a, const struct min_isr_order *order, bool *arrived)
 {
     struct inventory inv;
-    int status = inventory_read(a, order->topic, INVENTORY_ALL, &inv);
+    int status = admin_report(a, inventory_read(a, ADMIN_NEEDED, order->topic, INVENTORY_ALL, &inv));
     *arrived = status == ADMIN_OK && count_replicas(&inv).complete >= order->factor;
     return status;
 }
@@ -122,9 +120,11 @@ int min_isr_finish(struct admin *a, const struct min_isr_order *order)
             status = check_arrival(a, order, &arrived);
     }
     if (arrived)
-        return configs_set(
-            a, CONFIG_RESOURCE_TOPIC, order->topic, MIN_ISR_KEY,
-            slice_is_null(order->final) ? NULL : arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(order->final)));
+        return admin_report(a,
+                            configs_set(a, ADMIN_NEEDED, CONFIG_RESOURCE_TOPIC, order->topic, MIN_ISR_KEY,
+                                        slice_is_null(order->final)
+                                            ? NULL
+                                            : arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(order->final))));
     (void)admin_refused(
         a, "%s does not have %d complete replicas, so " MIN_ISR_KEY " was not set. Once it has: %s",
         order->topic, order->factor, final_command(a, order));

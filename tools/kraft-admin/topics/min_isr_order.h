@@ -30,12 +30,13 @@ struct min_isr_order {
 // The index of the change of min.insync.replicas; -1 if there is none.
 int32_t min_isr_find(const struct kp_incremental_alter_configs_request_alter_configs_resource *changes);
 
-// These return ADMIN_OK, or an exit code after printing the error.
 // Takes a change of the limit out of `changes` if it has to wait. `factor` 0: as running moves leave it.
-int min_isr_plan(struct admin *a, const char *topic, int32_t factor,
-                 struct kp_incremental_alter_configs_request_alter_configs_resource *changes,
-                 struct min_isr_order *out);
-int min_isr_finish(struct admin *a, const struct min_isr_order *order); // waits for the moves first
+struct admin_result min_isr_plan(struct admin *a, struct admin_patience patience, const char *topic,
+                                 int32_t factor,
+                                 struct kp_incremental_alter_configs_request_alter_configs_resource *changes,
+                                 struct min_isr_order *out);
+// Waits for the moves first. ADMIN_OK, or an exit code after printing the error.
+int min_isr_finish(struct admin *a, const struct min_isr_order *order);
 
 void min_isr_warn(struct admin *a, const char *topic, int32_t limit, int32_t replicas); // of a pause
 bool min_isr_confirm_pause(struct admin *a);                                            // true: go on

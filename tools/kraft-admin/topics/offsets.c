@@ -8,8 +8,8 @@
 
 typedef struct kp_metadata_response_metadata_response_topic topic_metadata;
 
-static int list_offsets(struct admin *a, const topic_metadata *topics, size_t topics_count,
-                        struct kclient_offset_query query, enum kclient_patience patience,
+static int list_offsets(struct admin *a, struct admin_patience patience, const topic_metadata *topics,
+                        size_t topics_count, struct kclient_offset_query query, enum kclient_patience kind,
                         struct partition_offset **out)
 {
     size_t count = 0;
@@ -21,7 +21,7 @@ static int list_offsets(struct admin *a, const topic_metadata *topics, size_t to
             row->item = (struct kclient_item){.name = t->name,
                                               .partition = t->partitions[i].partition_index,
                                               .node = t->partitions[i].leader_id};
-    int rc = kclient_list_offsets(a->client, query, rows, count, admin_retries(a, patience), &a->err);
+    int rc = kclient_list_offsets(a->client, query, rows, count, admin_retries(a, patience, kind), &a->err);
     *out = arena_alloc(&a->arena, (count + 1) * sizeof **out);
     for (size_t i = 0; i < count; i++) {
         const struct kclient_item *item = &rows[i].item;
@@ -36,7 +36,7 @@ static int list_offsets(struct admin *a, const topic_metadata *topics, size_t to
 int offsets_try(struct admin *a, const topic_metadata *topic, int64_t timestamp, bool read_committed,
                 struct partition_offset **out)
 {
-    return list_offsets(a, topic, 1,
+    return list_offsets(a, ADMIN_NEEDED, topic, 1,
                         (struct kclient_offset_query){.timestamp = timestamp, .committed = read_committed},
                         KCLIENT_BRIEF, out);
 }
@@ -47,19 +47,19 @@ int offsets_of(struct admin *a, const topic_metadata *topic, int64_t timestamp, 
     return offsets_of_all(a, topic, 1, timestamp, read_committed, out);
 }
 
-struct partition_offset *offsets_try_all(struct admin *a, const topic_metadata *topics, size_t count,
-                                         int64_t timestamp)
+struct partition_offset *offsets_try_all(struct admin *a, struct admin_patience patience,
+                                         const topic_metadata *topics, size_t count, int64_t timestamp)
 {
     struct partition_offset *rows = NULL;
-    (void)list_offsets(a, topics, count, (struct kclient_offset_query){.timestamp = timestamp}, KCLIENT_BRIEF,
-                       &rows);
+    (void)list_offsets(a, patience, topics, count, (struct kclient_offset_query){.timestamp = timestamp},
+                       KCLIENT_BRIEF, &rows);
     return rows;
 }
 
 int offsets_of_all(struct admin *a, const topic_metadata *topics, size_t count, int64_t timestamp,
                    bool read_committed, struct partition_offset **out)
 {
-    int rc = list_offsets(a, topics, count,
+    int rc = list_offsets(a, ADMIN_NEEDED, topics, count,
                           (struct kclient_offset_query){.timestamp = timestamp, .committed = read_committed},
                           KCLIENT_FOLLOW, out);
     return rc ? admin_failed(a, rc) : ADMIN_OK;
@@ -83,7 +83,7 @@ int topics_offsets(struct admin *a)
     const char *name = admin_need(a, "topic");
     if (!name)
         return ADMIN_USAGE;
-    int status = admin_metadata(a, name, &m);
+    int status = admin_report(a, admin_metadata(a, ADMIN_NEEDED, name, &m));
     if (status || (status = offsets_of(a, &m.topics[0], OFFSET_EARLIEST, false, &start)) ||
         (status = offsets_of(a, &m.topics[0], OFFSET_LATEST, false, &end)) ||
         (at && (status = offsets_of(a, &m.topics[0], timestamp, false, &found))))

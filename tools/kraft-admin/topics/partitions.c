@@ -103,7 +103,7 @@ static int topics_elect(struct admin *a)
     // In a script, the name may be missing because a variable is empty.
     if (!name && unclean && !dry_run && !admin_may_ask(a) && !args_flag(&a->args, "yes"))
         return admin_usage(a, "--topic is needed, or --yes for all topics");
-    if ((name || unclean) && (status = admin_metadata(a, name, &m)))
+    if ((name || unclean) && (status = admin_report(a, admin_metadata(a, ADMIN_NEEDED, name, &m))))
         return status;
     if (name) {
         kp_elect_leaders_request_topic_partitions_init(&topic);
@@ -221,7 +221,7 @@ static int log_dirs(struct admin *a)
         }
         for (int32_t k = 0; k < r.results_count; k++)
             add_dir(a, &r.results[k], broker, rows);
-        log_dirs_add_aside(a, e->next, rows);
+        (void)admin_report(a, log_dirs_add_aside(a, e->next, rows));
     }
     if (!calls.first && only >= 0)
         status = admin_refused(a, "the cluster has no live broker %d", (int)only);

@@ -75,12 +75,9 @@ void topic_figures_read(struct admin *a, const struct kp_metadata_response *m, s
             t->name, memset(arena_alloc(&a->arena, bytes + 1), 0xff, bytes), t->partitions_count};
     }
     qsort(out->sizes, out->count, sizeof *out->sizes, by_name);
-    int dial_ms = a->client->dial_ms;
-    if (!patient) {
-        kclient_set_timeout(a->client, FIGURES_MS < a->timeout_ms ? FIGURES_MS : a->timeout_ms);
-        a->client->dial_ms = ADMIN_OPTIONAL_DIAL_MS;
-    }
     struct kclient_calls calls = {.arena = &a->arena};
+    if (!patient)
+        calls.limits = (struct kclient_limits){.timeout_ms = FIGURES_MS, .dial_ms = ADMIN_OPTIONAL_DIAL_MS};
     ask_holders(m, &calls);
     for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call;
          call = call->next) {
@@ -91,8 +88,6 @@ void topic_figures_read(struct admin *a, const struct kp_metadata_response *m, s
             for (int32_t k = 0; k < dirs.results_count; k++)
                 add_directory(out, &dirs.results[k]);
     }
-    kclient_set_timeout(a->client, a->timeout_ms);
-    a->client->dial_ms = dial_ms;
 }
 
 void topic_figures_fini(struct topic_figures *f)

@@ -70,7 +70,7 @@ static named_topic look_at(struct admin *a, struct slice name)
 {
     json_t *names = json_pack("[o]", admin_text(name));
     const named_topic **found;
-    (void)admin_find_topics(a, names, &found);
+    (void)admin_find_topics(a, ADMIN_NEEDED, names, &found);
     json_decref(names);
     return found[0] ? *found[0] : (named_topic){.error_code = KE_UNKNOWN_SERVER_ERROR};
 }
@@ -107,33 +107,38 @@ static void settle_creation(struct admin *a, const named_topic *before,
     result->replication_factor = (int16_t)now.partitions->replica_nodes_count;
 }
 
-int topics_create_one(struct admin *a, const struct kp_create_topics_request *q, json_t *rows)
+struct admin_result topics_create_one(struct admin *a, struct admin_patience patience,
+                                      const struct kp_create_topics_request *q, json_t *rows)
 {
     const named_topic before = q->validate_only ? (named_topic){0} : look_at(a, q->topics->name);
     struct kp_create_topics_response r;
     int rc;
     int64_t since_ms = 0;
+    struct admin_result failures = ADMIN_SUCCESS;
     do
-        rc = admin_call(a, KP_API_CREATE_TOPICS, q, &r);
+        rc = admin_call_within(a, patience, KP_API_CREATE_TOPICS, q, &r);
     while (rc == 0 && r.topics_count == 1 && r.topics[0].error_code == KE_THROTTLING_QUOTA_EXCEEDED &&
-           admin_wait_for_quota(a, r.throttle_time_ms, &since_ms));
+           admin_result_add(&failures, admin_wait_for_quota(a, r.throttle_time_ms, &since_ms)));
     if (rc)
-        return admin_failed(a, rc);
+        return admin_failure_of_call(a, rc);
     if (r.topics_count != 1)
-        return admin_refused(a, SLICE_FMT ": the response lacks the topic", SLICE_ARG(q->topics[0].name));
+        return admin_failure(a, SLICE_FMT ": the response lacks the topic", SLICE_ARG(q->topics[0].name));
     settle_creation(a, &before, q->topics, r.topics);
     const struct kp_create_topics_response_creatable_topic_result *t = &r.topics[0];
     if (t->error_code == KE_TOPIC_ALREADY_EXISTS && args_flag(&a->args, "if-not-exists"))
-        return ADMIN_OK;
-    if (t->error_code)
-        return admin_refusal(a, t->name, t->error_code, t->error_message);
+        return ADMIN_SUCCESS;
+    if (t->error_code) {
+        (void)admin_result_add(&failures,
+                               admin_failure_of_refusal(a, t->name, t->error_code, t->error_message));
+        return failures;
+    }
     char id[UUID_TEXT_BYTES];
     uuid_format(t->topic_id, id);
     json_array_append_new(rows,
                           json_pack("{s:o, s:s, s:i, s:i, s:b}", "topic", admin_text(t->name), "topic_id", id,
                                     "partitions", t->num_partitions, "replication_factor",
                                     t->replication_factor, "dry_run", q->validate_only));
-    return ADMIN_OK;
+    return ADMIN_SUCCESS;
 }
 
 const char *topics_next_named(const struct admin *a, int *next)
@@ -158,7 +163,7 @@ static int create_all(struct admin *a, struct kp_create_topics_request *q)
     int next = 0, status = ADMIN_OK;
     for (const char *name; status != ADMIN_UNREACHABLE && (name = topics_next_named(a, &next));) {
         q->topics[0].name = slice_str(name);
-        int one = topics_create_one(a, q, rows);
+        int one = admin_report(a, topics_create_one(a, ADMIN_NEEDED, q, rows));
         status = one == ADMIN_OK ? status : one;
     }
     if (status == ADMIN_UNREACHABLE && json_array_size(rows) == 0)
@@ -219,7 +224,7 @@ int topics_add_partitions(struct admin *a, const char *name, int32_t count, bool
     do
         rc = admin_call(a, KP_API_CREATE_PARTITIONS, &q, &r);
     while (rc == 0 && r.results_count == 1 && r.results[0].error_code == KE_THROTTLING_QUOTA_EXCEEDED &&
-           admin_wait_for_quota(a, r.throttle_time_ms, &since_ms));
+           admin_report(a, admin_wait_for_quota(a, r.throttle_time_ms, &since_ms)) == ADMIN_OK);
     if (rc)
         return admin_failed(a, rc);
     if (a->was_repeated && r.results_count == 1 && r.results->error_code == KE_INVALID_PARTITIONS &&
@@ -253,10 +258,11 @@ struct alteration {
 static int try_factor(struct admin *a, const struct alteration *c)
 {
     bool needed = false;
-    a->muted = true;
-    int status = moves_start_factor(a, c->topic, c->factor, true, &needed);
-    a->muted = false;
-    return status == ADMIN_OK ? status : moves_start_factor(a, c->topic, c->factor, true, &needed);
+    struct kp_alter_move_plan_request options;
+    int status = moves_request(a, MOVE_PLAN_START, &options);
+    return status != ADMIN_OK || moves_can_set_factor(a, c->topic, c->factor)
+               ? status
+               : moves_start_factor(a, c->topic, c->factor, true, &needed);
 }
 
 // A single step is refused as a whole, and needs no trial.
@@ -291,7 +297,7 @@ static int prepare_alteration(struct admin *a, struct alteration *c)
     }
     c->orders_min_isr = c->factor > 0 && (c->partitions > 0 || min_isr_find(&c->configs) >= 0);
     if (c->orders_min_isr)
-        status = min_isr_plan(a, c->topic, c->factor, &c->configs, &c->order);
+        status = admin_report(a, min_isr_plan(a, ADMIN_NEEDED, c->topic, c->factor, &c->configs, &c->order));
     if (status == ADMIN_OK && c->configs.configs_count > 0)
         status = configs_assess(a, &c->configs);
     if (status == ADMIN_OK && c->factor > 0 && impact_report_is_wanted(a))

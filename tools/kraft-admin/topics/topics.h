@@ -19,9 +19,10 @@ struct kp_create_topics_request_creatable_topic;
 // Adds each --config to the topic. False if one is not KEY=VALUE.
 bool topics_parse_configs(struct admin *a, struct kp_create_topics_request_creatable_topic *t);
 
-// These print only errors, wait for the quota, and give ADMIN_OK or an exit code.
+// These wait for the quota. Those that return an int print only errors, and give ADMIN_OK or an exit code.
 struct kp_create_topics_request;
-int topics_create_one(struct admin *a, const struct kp_create_topics_request *q, json_t *rows); // adds a row
+struct admin_result topics_create_one(struct admin *a, struct admin_patience patience,
+                                      const struct kp_create_topics_request *q, json_t *rows); // adds a row
 int topics_add_partitions(struct admin *a, const char *name, int32_t count, bool validate_only);
 int topics_delete_one(struct admin *a, const char *name);
 
@@ -52,7 +53,7 @@ int offsets_try(struct admin *a, const struct kp_metadata_response_metadata_resp
 // Both for an array of topics. The rows of each follow those of the one before.
 int offsets_of_all(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topics,
                    size_t count, int64_t timestamp, bool read_committed, struct partition_offset **out);
-struct partition_offset *offsets_try_all(struct admin *a,
+struct partition_offset *offsets_try_all(struct admin *a, struct admin_patience patience,
                                          const struct kp_metadata_response_metadata_response_topic *topics,
                                          size_t count, int64_t timestamp);
 // Prints what an election would do. `topic` NULL: all topics; `only` -1: all partitions.

@@ -41,19 +41,20 @@ static bool add_readers(struct admin *a, json_t *rows)
 {
     struct group_client g;
     json_t *found = NULL;
-    bool complete = group_open(&g, a) == ADMIN_OK && group_list_all(&g, &found) == ADMIN_OK;
+    bool is_open = !group_open(&g, a).failed;
+    g.patience = ADMIN_OPTIONAL_WITHIN(PREVIEW_MS);
+    bool complete = is_open && !group_list_all(&g, &found).failed;
     json_t *groups = json_incref(group_sorted(&g, found, "group"));
-    a->client->deadline_ms = kclient_now_ms() + PREVIEW_MS;
+    g.patience.limits.deadline_ms = kclient_now_ms() + PREVIEW_MS;
     for (size_t next = 0; next < json_array_size(groups); group_release(&g)) {
         struct group_batch batch = group_batch_next(&g, groups, &next);
-        groups_lookup_members(&g, batch);
-        groups_read_offsets(&g, batch, COMMITS_PLAIN);
+        (void)groups_lookup_members(&g, batch);
+        (void)groups_read_offsets(&g, batch, COMMITS_PLAIN);
         complete &= group_batch_status(batch, ADMIN_OK) == ADMIN_OK;
         batch = group_batch_where(&g, batch, NULL);
         for (size_t i = 0; i < batch.count; i++)
             add_reader(&g, batch.at[i], rows);
     }
-    a->client->deadline_ms = 0;
     json_decref(groups);
     group_close(&g);
     return complete;
@@ -90,14 +91,14 @@ static int preview_some(struct admin *a, const json_t *names, json_t *rows)
     named_topic topics[PREVIEW_TOPICS] = {0};
     const named_topic **found;
     struct kp_describe_configs_response configs;
-    int status = ADMIN_OK, timeout_ms = PREVIEW_MS < a->timeout_ms ? PREVIEW_MS : a->timeout_ms;
+    const struct admin_patience brief = ADMIN_OPTIONAL_WITHIN(PREVIEW_MS);
+    int status = ADMIN_OK;
     size_t count = 0;
-    kclient_set_timeout(a->client, timeout_ms);
     for (size_t i = 0; i < json_array_size(names); i++)
         topics[i].name = slice_str(names_at(names, i));
-    configs_fetch_topics(a, topics, json_array_size(names), &configs);
-    int rc = admin_find_topics(a, names, &found);
-    if (rc != 0 || (rc = kclient_refresh(a->client, &a->err)) != 0)
+    configs_fetch_topics(a, brief, topics, json_array_size(names), &configs);
+    int rc = admin_find_topics(a, brief, names, &found);
+    if (rc != 0 || (rc = kclient_refresh_within(a->client, brief.limits, &a->err)) != 0)
         return admin_failed(a, rc);
     for (size_t i = 0; status != ADMIN_UNREACHABLE && i < json_array_size(names); i++) {
         const char *name = names_at(names, i);
@@ -105,7 +106,6 @@ static int preview_some(struct admin *a, const json_t *names, json_t *rows)
         int refused = may_be_protected(&configs, slice_str(name))
                           ? impact_check_protection(a, name, PROTECTED_FROM_DELETION)
                           : ADMIN_OK;
-        kclient_set_timeout(a->client, timeout_ms);
         if (refused != ADMIN_OK)
             status = refused;
         else if (found[i] && found[i]->error_code == KE_NONE)
@@ -115,8 +115,8 @@ static int preview_some(struct admin *a, const json_t *names, json_t *rows)
         else if (rc != ERR_NOTFOUND || !args_flag(&a->args, "if-exists"))
             status = admin_failed(a, rc);
     }
-    const struct partition_offset *starts = offsets_try_all(a, topics, count, OFFSET_EARLIEST);
-    const struct partition_offset *ends = offsets_try_all(a, topics, count, OFFSET_LATEST);
+    const struct partition_offset *starts = offsets_try_all(a, brief, topics, count, OFFSET_EARLIEST);
+    const struct partition_offset *ends = offsets_try_all(a, brief, topics, count, OFFSET_LATEST);
     for (size_t i = 0, at = 0; i < count; at += (size_t)topics[i++].partitions_count)
         json_array_append_new(rows, preview_row(&topics[i], starts + at, ends + at));
     return status;
@@ -137,10 +137,7 @@ static int preview(struct admin *a, const json_t *names)
         int step = preview_some(a, some, rows);
         status = step == ADMIN_OK ? status : step;
     }
-    a->muted = true;
     bool partial = json_array_size(rows) > 0 && !add_readers(a, rows);
-    a->muted = false;
-    kclient_set_timeout(a->client, a->timeout_ms);
     for (size_t i = 0; i < json_array_size(rows); i++) {
         json_t *row = json_array_get(rows, i);
         json_object_set_new(row, "groups_partial", json_boolean(partial));
@@ -175,7 +172,8 @@ static int delete_some(struct admin *a, struct kp_delete_topics_request *q, cons
     bool throttled = false;
     for (int32_t i = 0; i < r.responses_count; i++)
         throttled = throttled || r.responses[i].error_code == KE_THROTTLING_QUOTA_EXCEEDED;
-    bool again = throttled && admin_wait_for_quota(a, r.throttle_time_ms, since_ms);
+    bool again =
+        throttled && admin_report(a, admin_wait_for_quota(a, r.throttle_time_ms, since_ms)) == ADMIN_OK;
     for (int32_t i = 0; i < r.responses_count; i++) {
         struct kp_delete_topics_response_deletable_topic_result *t = &r.responses[i];
         if (t->error_code == KE_UNKNOWN_TOPIC_OR_PARTITION && a->was_repeated &&
@@ -200,7 +198,7 @@ static int delete_named(struct admin *a, const json_t *names, json_t *rows)
     size_t count = json_array_size(names);
     const named_topic **before;
     json_t *existed = json_object();
-    (void)admin_find_topics(a, names, &before);
+    (void)admin_find_topics(a, ADMIN_NEEDED, names, &before);
     struct kp_delete_topics_request q;
     kp_delete_topics_request_init(&q);
     q.topics = arena_zalloc(&a->arena, (count + 1) * sizeof *q.topics);

@@ -37,12 +37,9 @@ static json_t *read_moves(struct admin *a, const struct kp_metadata_response *m)
         return moves;
     const struct kp_list_partition_reassignments_request q = {.timeout_ms = MOVES_MS, .topics_count = -1};
     struct kp_list_partition_reassignments_response r;
-    bool impatient = a->impatient;
-    a->impatient = true;
-    kclient_set_timeout(a->client, a->timeout_ms < MOVES_MS ? a->timeout_ms : MOVES_MS);
-    int rc = admin_call(a, KP_API_LIST_PARTITION_REASSIGNMENTS, &q, &r);
-    kclient_set_timeout(a->client, a->timeout_ms);
-    a->impatient = impatient;
+    const struct admin_patience patience = {
+        .limits.timeout_ms = MOVES_MS, .impatient = true, .is_optional = true};
+    int rc = admin_call_within(a, patience, KP_API_LIST_PARTITION_REASSIGNMENTS, &q, &r);
     for (int32_t i = 0; rc == 0 && i < r.topics_count; i++) {
         const char *topic = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(r.topics[i].name));
         for (int32_t k = 0; k < r.topics[i].partitions_count; k++) {
@@ -132,7 +129,7 @@ static int describe_one(struct admin *a, const topic_metadata *topic, const json
         topic_figures_show(figures, topic, i, 1, row);
         json_array_append_new(partitions, row);
     }
-    int status = configs_of_topic(a, read_ahead, topic->name, configs);
+    int status = admin_report(a, configs_of_topic(a, read_ahead, topic->name, configs));
     for (void *it = json_object_iter(configs); it; it = json_object_iter_next(configs, it))
         json_object_iter_set_new(
             configs, it,
@@ -153,8 +150,8 @@ static int find_topics(struct admin *a, const json_t *names, struct kp_metadata_
 {
     const named_topic **found;
     if (json_array_size(names) == 0)
-        return admin_metadata(a, NULL, out);
-    int rc = admin_find_topics(a, names, &found), status = ADMIN_OK;
+        return admin_report(a, admin_metadata(a, ADMIN_NEEDED, NULL, out));
+    int rc = admin_find_topics(a, ADMIN_NEEDED, names, &found), status = ADMIN_OK;
     if (rc != 0)
         return admin_failed(a, rc);
     out->topics = arena_alloc(&a->arena, json_array_size(names) * sizeof *out->topics);
@@ -182,10 +179,8 @@ static bool only_compacts(struct admin *a, const json_t *topic, const char **inh
         json_string_value(json_object_get(json_object_get(topic, "configs"), "cleanup.policy"));
     if (!policy && !*inherited) {
         struct slice value;
-        a->muted = true;
-        (void)configs_value(a, CONFIG_RESOURCE_TOPIC, json_string_value(json_object_get(topic, "topic")),
-                            "cleanup.policy", &value);
-        a->muted = false;
+        (void)configs_value(a, ADMIN_OPTIONAL, CONFIG_RESOURCE_TOPIC,
+                            json_string_value(json_object_get(topic, "topic")), "cleanup.policy", &value);
         *inherited = value.len > 0 ? arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(value)) : "";
     }
     policy = policy ? policy : *inherited;

@@ -44,7 +44,7 @@ int topics_list(struct admin *a)
         view.columns[ID_COLUMN + 1].head = NULL;
     }
     struct kp_metadata_response m;
-    int status = admin_metadata(a, NULL, &m);
+    int status = admin_report(a, admin_metadata(a, ADMIN_NEEDED, NULL, &m));
     if (status || ((status = select_topics(a, &m)) && m.topics_count == 0))
         return status;
     struct topic_figures figures;

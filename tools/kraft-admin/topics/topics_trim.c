@@ -39,7 +39,7 @@ static int read_before(struct trim *t)
 static int choose_partitions(struct trim *t, int32_t only)
 {
     struct kp_metadata_response m;
-    int status = admin_metadata(t->a, t->name, &m);
+    int status = admin_report(t->a, admin_metadata(t->a, ADMIN_NEEDED, t->name, &m));
     if (status != ADMIN_OK)
         return status;
     t->topic = m.topics[0];
@@ -154,7 +154,8 @@ static int trim_all(struct trim *t)
         if (row->error == KE_NONE)
             items[count++] = (struct kclient_item){
                 .name = t->topic.name, .partition = row->partition, .node = row->leader, .data = row};
-    int rc = kclient_ask(a->client, &question, items, count, admin_retries(a, KCLIENT_FOLLOW), &a->err);
+    int rc = kclient_ask(a->client, &question, items, count, admin_retries(a, ADMIN_NEEDED, KCLIENT_FOLLOW),
+                         &a->err);
     for (size_t i = 0; i < count; i++)
         ((struct partition_offset *)items[i].data)->error = items[i].error;
     return rc != 0 && rc != ERR_AGAIN ? admin_failed(a, rc) : ADMIN_OK;
@@ -164,9 +165,7 @@ static int trim_all(struct trim *t)
 static void preview(struct trim *t)
 {
     struct slice policy = SLICE_NULL;
-    t->a->muted = true;
-    (void)configs_value(t->a, CONFIG_RESOURCE_TOPIC, t->name, "cleanup.policy", &policy);
-    t->a->muted = false;
+    (void)configs_value(t->a, ADMIN_OPTIONAL, CONFIG_RESOURCE_TOPIC, t->name, "cleanup.policy", &policy);
     if (config_list_has(policy, "compact") && !config_list_has(policy, "delete"))
         for (int32_t i = 0; i < t->topic.partitions_count; i++)
             t->rows[i].error = KE_POLICY_VIOLATION;

@@ -20,7 +20,8 @@ static int select_entries(struct admin *a, struct selection *s)
     int next = 0, given = 0;
     while (args_each(&a->args, "id", &next))
         given++;
-    int status = history_read(a, given == 1 ? args_value(&a->args, "id") : NULL, true, &s->history);
+    int status = admin_report(
+        a, history_read(a, ADMIN_NEEDED, given == 1 ? args_value(&a->args, "id") : NULL, true, &s->history));
     next = 0;
     for (const char *id; status == ADMIN_OK && (id = args_each(&a->args, "id", &next)) != NULL;) {
         const struct entry *e;
@@ -68,14 +69,16 @@ static int send_step(struct admin *a, const struct entry *e, const struct accept
         int rc =
             step->broker < 0 ? 0 : admin_call_node(a, step->broker, step->api, -1, step->request, &response);
         int status =
-            step->broker < 0 ? admin_call_controller(a, step->api, step->request, &response) : ADMIN_OK;
+            step->broker < 0
+                ? admin_report(a, admin_call_controller(a, ADMIN_NEEDED, step->api, step->request, &response))
+                : ADMIN_OK;
         if (rc != 0 || status != ADMIN_OK)
             return rc ? admin_failed(a, rc) : status;
         outcome = entry_accept_judge(step, &response, &failure);
     }
     if (failure.error == KE_NONE)
         return ADMIN_OK;
-    return history_refusal(a, e, failure.error, failure.message);
+    return admin_report(a, history_refusal(a, e, failure.error, failure.message));
 }
 
 static int accept_entry(struct admin *a, const struct history *h, const struct entry *e, bool dry_run)

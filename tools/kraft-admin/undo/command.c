@@ -51,7 +51,7 @@ static int list(struct admin *a)
         return history_timeline(a);
     const char *id = args_value(&a->args, "id");
     struct history h;
-    int status = history_read(a, id, true, &h);
+    int status = admin_report(a, history_read(a, ADMIN_NEEDED, id, true, &h));
     if (status != ADMIN_OK || id)
         return status == ADMIN_OK ? show_entry(a, &h, id) : status;
     json_t *rows = json_array();

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What history, undo and accept share. Unless noted, a function returns ADMIN_OK, or an exit code after
-// printing the error. Responses and entries are in the arena of the command.
+// What history, undo and accept share. Unless noted, an int that is returned is ADMIN_OK, or an exit code
+// after printing the error. Responses and entries are in the arena of the command.
 #ifndef KRAFT_TOOLS_ADMIN_HISTORY_H
 #define KRAFT_TOOLS_ADMIN_HISTORY_H
 
@@ -21,10 +21,11 @@ struct history {
 
 // Reads all entries. If `only` is the id of a stored event, it reads no other, and asks the brokers only
 // `with_sizes`.
-int history_read(struct admin *a, const char *only, bool with_sizes, struct history *out);
+struct admin_result history_read(struct admin *a, struct admin_patience patience, const char *only,
+                                 bool with_sizes, struct history *out);
 int history_find(struct admin *a, const struct history *h, const char *id, const struct entry **out);
 // Like admin_refusal, but the message itself names a missing right.
-int history_refusal(struct admin *a, const struct entry *e, int error, struct slice message);
+struct admin_result history_refusal(struct admin *a, const struct entry *e, int error, struct slice message);
 // With `in_full`, it has the partitions and files too.
 json_t *history_entry_json(struct admin *a, const struct entry *e, bool in_full);
 json_t *history_time_json(int64_t ms); // null if it is not known
@@ -52,9 +53,10 @@ struct event_undo {
     struct slice topic, outcome;
     bool has_timed_out;
 };
-int event_undo_try(struct admin *a, struct event_undo *u);   // changes nothing
-int event_undo_begin(struct admin *a, struct event_undo *u); // tries it first
-int event_undo_wait(struct admin *a, struct event_undo *u, int64_t limit_ms);
+struct admin_result event_undo_try(struct admin *a, struct admin_patience patience,
+                                   struct event_undo *u);                    // changes nothing
+struct admin_result event_undo_begin(struct admin *a, struct event_undo *u); // tries it first
+struct admin_result event_undo_wait(struct admin *a, struct event_undo *u, int64_t limit_ms);
 // Fails for each that has replaced a namesake which got records at the last moment.
 int event_undos_check_namesakes(struct admin *a, struct event_undo *const *all, size_t count);
 // Warns of each drained log directory that has replicas of their topics.

@@ -16,58 +16,64 @@
 #include "tools/kraft-admin/session/inventory.h"
 
 // Under a controller of an earlier release there are none.
-static int read_events(struct admin *a, int64_t id, struct history *h)
+static struct admin_result read_events(struct admin *a, struct admin_patience patience, int64_t id,
+                                       struct history *h)
 {
     const struct kp_describe_history_request q = {.id = id};
     struct kp_describe_history_response r;
-    int rc = admin_call(a, KP_API_DESCRIBE_HISTORY, &q, &r);
+    int rc = admin_call_within(a, patience, KP_API_DESCRIBE_HISTORY, &q, &r);
     if (rc == ERR_RESET)
-        rc = admin_call(a, KP_API_DESCRIBE_HISTORY, &q, &r);
+        rc = admin_call_within(a, patience, KP_API_DESCRIBE_HISTORY, &q, &r);
     if (rc == ERR_UNSUPPORTED || (rc == 0 && r.error_code == KE_UNSUPPORTED_VERSION))
-        return ADMIN_OK;
+        return ADMIN_SUCCESS;
     if (rc)
-        return admin_failed(a, rc);
+        return admin_failure_of_call(a, rc);
     if (r.error_code != KE_NONE && r.error_code != KE_RESOURCE_NOT_FOUND)
-        return admin_refusal(a, SLICE_LIT("cluster"), r.error_code, r.error_message);
+        return admin_failure_of_refusal(a, SLICE_LIT("cluster"), r.error_code, r.error_message);
     h->facts.events = r;
     h->has_events = true;
-    return ADMIN_OK;
+    return ADMIN_SUCCESS;
 }
 
 // *may_see: the user has the right to describe the cluster.
-static int read_losses(struct admin *a, struct entry_facts *facts, bool *may_see)
+static struct admin_result read_losses(struct admin *a, struct admin_patience patience,
+                                       struct entry_facts *facts, bool *may_see)
 {
     const struct kp_describe_losses_request losses = {.topic = SLICE_NULL, .partition_index = -1};
     const struct kp_describe_restores_request restores = {.topic = SLICE_NULL};
-    int status = admin_call_controller(a, KP_API_DESCRIBE_LOSSES, &losses, &facts->losses);
-    *may_see = status == ADMIN_OK && facts->losses.error_code != KE_CLUSTER_AUTHORIZATION_FAILED;
-    if (status == ADMIN_OK && !*may_see)
-        (void)admin_refused(a, "warning: losses and files that were set aside need Describe on the cluster");
+    struct admin_result result =
+        admin_call_controller(a, patience, KP_API_DESCRIBE_LOSSES, &losses, &facts->losses);
+    *may_see = !result.failed && facts->losses.error_code != KE_CLUSTER_AUTHORIZATION_FAILED;
+    if (!result.failed && !*may_see)
+        admin_notice(a, patience,
+                     "warning: losses and files that were set aside need Describe on the cluster");
     if (!*may_see)
-        return status;
+        return result;
     if (facts->losses.error_code != KE_NONE)
-        return admin_refusal(a, SLICE_LIT("cluster"), facts->losses.error_code, facts->losses.error_message);
-    status = admin_call_controller(a, KP_API_DESCRIBE_RESTORES, &restores, &facts->restores);
-    if (status == ADMIN_OK && facts->restores.error_code != KE_NONE)
-        return admin_refusal(a, SLICE_LIT("cluster"), facts->restores.error_code,
-                             facts->restores.error_message);
-    return status;
+        return admin_failure_of_refusal(a, SLICE_LIT("cluster"), facts->losses.error_code,
+                                        facts->losses.error_message);
+    result = admin_call_controller(a, patience, KP_API_DESCRIBE_RESTORES, &restores, &facts->restores);
+    if (!result.failed && facts->restores.error_code != KE_NONE)
+        return admin_failure_of_refusal(a, SLICE_LIT("cluster"), facts->restores.error_code,
+                                        facts->restores.error_message);
+    return result;
 }
 
 // A broker of Apache Kafka sets nothing aside.
-static int read_brokers(struct admin *a, struct entry_facts *facts, bool with_files, bool with_sizes)
+static struct admin_result read_brokers(struct admin *a, struct entry_facts *facts, bool with_files,
+                                        bool with_sizes)
 {
     const struct kp_describe_cluster_request q = {.endpoint_type = 1, .include_fenced_brokers = true};
     const struct kp_manage_set_aside_request all = {0};
     struct kp_describe_cluster_response cluster;
     int rc = kclient_refresh(a->client, &a->err);
     if (rc == ERR_UNSUPPORTED)
-        return with_files ? admin_refused(a, "this is a controller's listener; the history needs a broker's")
-                          : ADMIN_OK;
+        return with_files ? admin_failure(a, "this is a controller's listener; the history needs a broker's")
+                          : ADMIN_SUCCESS;
     if (rc || (rc = admin_call(a, KP_API_DESCRIBE_CLUSTER, &q, &cluster)) != 0)
-        return admin_failed(a, rc);
+        return admin_failure_of_call(a, rc);
     if (cluster.error_code != KE_NONE)
-        return admin_refusal(a, SLICE_LIT("cluster"), cluster.error_code, cluster.error_message);
+        return admin_failure_of_refusal(a, SLICE_LIT("cluster"), cluster.error_code, cluster.error_message);
     facts->brokers = arena_zalloc(&a->arena, ((size_t)cluster.brokers_count + 1) * sizeof *facts->brokers);
     struct kclient_calls calls = {.arena = &a->arena};
     for (int32_t i = 0; i < cluster.brokers_count; i++) {
@@ -88,24 +94,25 @@ static int read_brokers(struct admin *a, struct entry_facts *facts, bool with_fi
             l->is_missing = rc != ERR_UNSUPPORTED && (with_files || rc != 0);
         l->aside.dirs_count = with_files ? l->aside.dirs_count : 0;
     }
-    return ADMIN_OK;
+    return ADMIN_SUCCESS;
 }
 
-int history_read(struct admin *a, const char *only, bool with_sizes, struct history *out)
+struct admin_result history_read(struct admin *a, struct admin_patience patience, const char *only,
+                                 bool with_sizes, struct history *out)
 {
     int64_t id = -1;
     bool is_number = only && config_read_long(slice_str(only), &id) && id >= 0, with_files = false;
     *out = (struct history){0};
-    int status = read_events(a, is_number ? id : -1, out);
-    if (status == ADMIN_OK && !(is_number && out->facts.events.entries_count > 0))
-        status = read_losses(a, &out->facts, &with_files);
-    if (status == ADMIN_OK)
-        status = read_brokers(a, &out->facts, with_files, with_sizes);
-    if (status == ADMIN_OK) {
+    struct admin_result result = read_events(a, patience, is_number ? id : -1, out);
+    if (!result.failed && !(is_number && out->facts.events.entries_count > 0))
+        result = read_losses(a, patience, &out->facts, &with_files);
+    if (!result.failed)
+        result = read_brokers(a, &out->facts, with_files, with_sizes);
+    if (!result.failed) {
         out->entries = entries_of(&out->facts, &a->arena, &out->count);
         out->gap = entry_facts_gap(&out->facts, &a->arena);
     }
-    return status;
+    return result;
 }
 
 int history_find(struct admin *a, const struct history *h, const char *id, const struct entry **out)
@@ -117,10 +124,10 @@ int history_find(struct admin *a, const struct history *h, const char *id, const
                          h->gap ? ", but " : "", h->gap ? h->gap : "");
 }
 
-int history_refusal(struct admin *a, const struct entry *e, int error, struct slice message)
+struct admin_result history_refusal(struct admin *a, const struct entry *e, int error, struct slice message)
 {
     struct slice text = message.len > 0 ? message : slice_str(kafka_error_text(error));
-    return admin_refused(a, "entry %s: %s: " SLICE_FMT, e->id, kafka_error_name(error), SLICE_ARG(text));
+    return admin_failure(a, "entry %s: %s: " SLICE_FMT, e->id, kafka_error_name(error), SLICE_ARG(text));
 }
 
 // ---- showing

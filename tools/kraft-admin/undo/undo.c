@@ -15,9 +15,10 @@ static int undo_event(struct admin *a, const struct entry *e)
         return admin_refused(a, "the undo of entry %s has begun already%s" SLICE_FMT, e->id,
                              e->event->new_topic.len > 0 ? ", as the topic " : "",
                              SLICE_ARG(e->event->new_topic.len > 0 ? e->event->new_topic : SLICE_LIT("")));
-    int status = dry_run ? event_undo_try(a, &u) : event_undo_begin(a, &u);
+    int status = dry_run ? admin_report(a, event_undo_try(a, ADMIN_NEEDED, &u))
+                         : admin_report(a, event_undo_begin(a, &u));
     if (status == ADMIN_OK && !dry_run)
-        status = event_undo_wait(a, &u, a->timeout_ms);
+        status = admin_report(a, event_undo_wait(a, &u, a->timeout_ms));
     if (status != ADMIN_OK)
         return status;
     if (dry_run && slice_equal_str(e->event->type, event_type_name(EVENT_RECORDS_REMOVED)))
@@ -58,7 +59,7 @@ int history_undo(struct admin *a)
     const char *id = args_value(&a->args, "id");
     struct history h;
     const struct entry *e;
-    int status = history_read(a, id, false, &h);
+    int status = admin_report(a, history_read(a, ADMIN_NEEDED, id, false, &h));
     if (status != ADMIN_OK || (status = history_find(a, &h, id, &e)) != ADMIN_OK)
         return status;
     return e->event ? undo_event(a, e) : history_undo_files(a, &h, e);

@@ -25,15 +25,15 @@ struct watch {
     char topic[250]; // that the undo has created
 };
 
-static enum waiting_outcome is_undone(struct admin *a, void *data, int *status)
+static enum waiting_outcome is_undone(struct admin *a, void *data, struct admin_result *result)
 {
     struct watch *w = data;
     const struct kp_describe_history_request q = {.id = w->id};
     struct kp_describe_history_response r;
-    if ((*status = admin_call_controller(a, KP_API_DESCRIBE_HISTORY, &q, &r)) != ADMIN_OK)
+    if ((*result = admin_call_controller(a, ADMIN_OPTIONAL, KP_API_DESCRIBE_HISTORY, &q, &r)).failed)
         return WAITING_AGAIN;
     if (r.error_code != KE_NONE || r.entries_count != 1) {
-        *status = admin_refusal(a, SLICE_LIT("cluster"), r.error_code, r.error_message);
+        *result = admin_failure_of_refusal(a, SLICE_LIT("cluster"), r.error_code, r.error_message);
         w->is_over = r.error_code == KE_RESOURCE_NOT_FOUND || r.error_code == KE_CLUSTER_AUTHORIZATION_FAILED;
         return w->is_over ? WAITING_FAILED : WAITING_AGAIN;
     }
@@ -42,7 +42,7 @@ static enum waiting_outcome is_undone(struct admin *a, void *data, int *status)
     w->has_expired = r.entries->has_expired;
     if (r.entries->is_deleted) {
         w->is_over = true;
-        *status = admin_refused(
+        *result = admin_failure(
             a,
             "its topic %s has been deleted again; 'kraft-admin history' lists that deletion while it is kept",
             w->topic);
@@ -51,9 +51,9 @@ static enum waiting_outcome is_undone(struct admin *a, void *data, int *status)
     if (slice_equal_str(r.entries->state, event_state_name(EVENT_UNDONE)))
         return WAITING_DONE;
     w->is_over = !slice_equal_str(r.entries->state, event_state_name(EVENT_UNDOING));
-    *status = w->is_over
-                  ? admin_refused(a, SLICE_FMT, SLICE_ARG(r.entries->what))
-                  : admin_refused(
+    *result = w->is_over
+                  ? admin_failure(a, SLICE_FMT, SLICE_ARG(r.entries->what))
+                  : admin_failure(
                         a, SLICE_FMT ". 'kraft-admin health' names any broker that is missing or lacks room",
                         SLICE_ARG(r.entries->what));
     return w->is_over ? WAITING_FAILED : WAITING_AGAIN;
@@ -64,25 +64,26 @@ bool entry_is_in_state(const struct entry *e, enum event_state state)
     return slice_equal_str(e->event->state, event_state_name(state));
 }
 
-static int ask(struct admin *a, const struct event_undo *u, bool validate_only,
-               struct kp_alter_history_response *out)
+static struct admin_result ask(struct admin *a, struct admin_patience patience, const struct event_undo *u,
+                               bool validate_only, struct kp_alter_history_response *out)
 {
     const struct kp_alter_history_request q = {.id = u->entry->event->id,
                                                .action = HISTORY_UNDO,
                                                .name = slice_str(u->name),
                                                .validate_only = validate_only,
                                                .replaces = u->replaces};
-    return admin_call_controller(a, KP_API_ALTER_HISTORY, &q, out);
+    return admin_call_controller(a, patience, KP_API_ALTER_HISTORY, &q, out);
 }
 
 // A request that was sent twice finds the undo begun.
-static int take_answer(struct admin *a, struct event_undo *u, const struct kp_alter_history_response *r)
+static struct admin_result take_answer(struct admin *a, struct event_undo *u,
+                                       const struct kp_alter_history_response *r)
 {
     if (r->error_code != KE_NONE && r->error_code != KE_DUPLICATE_RESOURCE)
         return history_refusal(a, u->entry, r->error_code, r->error_message);
     u->topic = r->topic;
     u->outcome = r->outcome;
-    return ADMIN_OK;
+    return ADMIN_SUCCESS;
 }
 
 // The id of the topic if each of its partitions ends at offset 0; else zero.
@@ -99,50 +100,51 @@ static struct uuid find_unused(struct admin *a, struct slice name)
     return r.topics->topic_id;
 }
 
-static int check_idle(struct admin *a, const struct entry *e, struct slice id, struct slice advice)
+static struct admin_result check_idle(struct admin *a, struct admin_patience patience, const struct entry *e,
+                                      struct slice id, struct slice advice)
 {
     struct group_client g;
     json_t *group = NULL;
-    int status = group_open(&g, a);
+    struct admin_result result = group_open(&g, a);
+    g.patience = patience;
     g.id = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(id));
-    if (status == ADMIN_OK && slice_is_utf8(id))
-        status = group_lookup(&g, &group);
-    if (status == ADMIN_OK && field_at(group, "members", 0))
-        status =
-            admin_refused(a, "entry %s: group %s has members; " SLICE_FMT, e->id, g.id, SLICE_ARG(advice));
+    if (!result.failed && slice_is_utf8(id))
+        result = group_lookup(&g, &group);
+    if (!result.failed && field_at(group, "members", 0))
+        result =
+            admin_failure(a, "entry %s: group %s has members; " SLICE_FMT, e->id, g.id, SLICE_ARG(advice));
     group_close(&g);
-    return status;
+    return result;
 }
 
-int event_undo_try(struct admin *a, struct event_undo *u)
+struct admin_result event_undo_try(struct admin *a, struct admin_patience patience, struct event_undo *u)
 {
     const struct entry *e = u->entry;
     struct kp_alter_history_response r;
     if (entry_is_in_state(e, EVENT_GONE))
-        return admin_refused(a, "entry %s is not undone: " SLICE_FMT, e->id, SLICE_ARG(e->event->what));
+        return admin_failure(a, "entry %s is not undone: " SLICE_FMT, e->id, SLICE_ARG(e->event->what));
     if (!entry_can_be_undone(e))
-        return ADMIN_OK;
+        return ADMIN_SUCCESS;
     u->replaces = UUID_ZERO;
-    int status = ask(a, u, true, &r);
-    if (status == ADMIN_OK && r.error_code == KE_TOPIC_ALREADY_EXISTS &&
-        slice_equal(r.topic, e->event->subject))
+    struct admin_result result = ask(a, patience, u, true, &r);
+    if (!result.failed && r.error_code == KE_TOPIC_ALREADY_EXISTS && slice_equal(r.topic, e->event->subject))
         u->replaces = find_unused(a, r.topic);
     if (!uuid_is_zero(u->replaces))
-        status = ask(a, u, true, &r);
-    status = status == ADMIN_OK ? take_answer(a, u, &r) : status;
-    for (int32_t i = 0; status == ADMIN_OK && i < r.idle_groups_count; i++)
-        status = check_idle(a, e, r.idle_groups[i], r.advice);
-    return status;
+        result = ask(a, patience, u, true, &r);
+    result = !result.failed ? take_answer(a, u, &r) : result;
+    for (int32_t i = 0; !result.failed && i < r.idle_groups_count; i++)
+        result = check_idle(a, patience, e, r.idle_groups[i], r.advice);
+    return result;
 }
 
-int event_undo_begin(struct admin *a, struct event_undo *u)
+struct admin_result event_undo_begin(struct admin *a, struct event_undo *u)
 {
     struct kp_alter_history_response r;
-    int status = event_undo_try(a, u);
-    if (status != ADMIN_OK || !entry_can_be_undone(u->entry))
-        return status;
-    status = ask(a, u, false, &r);
-    return status == ADMIN_OK ? take_answer(a, u, &r) : status;
+    struct admin_result result = event_undo_try(a, ADMIN_NEEDED, u);
+    if (result.failed || !entry_can_be_undone(u->entry))
+        return result;
+    result = ask(a, ADMIN_NEEDED, u, false, &r);
+    return !result.failed ? take_answer(a, u, &r) : result;
 }
 
 // What an undo has done that is over. Only the request that began it gets the controller's words.
@@ -171,26 +173,24 @@ static const char *tell_expiry(const struct entry *e, const struct watch *w)
                                 : " Older records have expired by the former retention.";
 }
 
-int event_undo_wait(struct admin *a, struct event_undo *u, int64_t limit_ms)
+struct admin_result event_undo_wait(struct admin *a, struct event_undo *u, int64_t limit_ms)
 {
     const struct entry *e = u->entry;
     struct watch w = {.id = e->event->id};
-    int status = waiting_poll(a, limit_ms, is_undone, &w);
-    if (status != ADMIN_OK) {
-        struct errmsg why = a->said;
+    struct admin_result result = waiting_poll(a, limit_ms, is_undone, &w);
+    if (result.failed) {
         u->has_timed_out = !w.is_over;
-        (void)admin_refused(a,
+        return admin_reword(a, result,
                             w.is_over ? "entry %s is not undone: %s"
                                       : "entry %s is not undone yet: %s. Run this again to go on waiting",
-                            e->id, why.text);
-        return status;
+                            e->id, admin_reason(a, result));
     }
     u->topic = w.topic[0] ? arena_dup_slice(&a->arena, slice_str(w.topic)) : SLICE_NULL;
     u->outcome = slice_str(
         entry_is_in_state(e, EVENT_UNDONE)
             ? arena_printf(&a->arena, "Entry %s was undone earlier, and nothing was done now.", e->id)
             : arena_printf(&a->arena, "%s%s", tell_outcome(a, e, &w, u->outcome), tell_expiry(e, &w)));
-    return ADMIN_OK;
+    return ADMIN_SUCCESS;
 }
 
 struct replacements {
@@ -209,11 +209,11 @@ static const struct entry *entry_of_namesake(const struct history *h, const stru
     return NULL;
 }
 
-static enum waiting_outcome have_sizes(struct admin *a, void *data, int *status)
+static enum waiting_outcome have_sizes(struct admin *a, void *data, struct admin_result *result)
 {
     const struct replacements *r = data;
     struct history h = {0};
-    if ((*status = history_read(a, NULL, true, &h)) != ADMIN_OK)
+    if ((*result = history_read(a, ADMIN_OPTIONAL, NULL, true, &h)).failed)
         return WAITING_FAILED;
     for (size_t i = 0; i < r->count; i++) {
         const struct entry *e = entry_of_namesake(&h, r->all[i]);
@@ -232,7 +232,7 @@ int event_undos_check_namesakes(struct admin *a, struct event_undo *const *all, 
     if (replaced == 0)
         return ADMIN_OK;
     (void)waiting_poll(a, SIZES_WAIT_MS, have_sizes, &(struct replacements){all, count});
-    int status = history_read(a, NULL, true, &h);
+    int status = admin_report(a, history_read(a, ADMIN_NEEDED, NULL, true, &h));
     for (size_t i = 0; i < count; i++) {
         const struct entry *e = entry_of_namesake(&h, all[i]);
         unknown += e && e->bytes < 0;
@@ -269,8 +269,8 @@ void event_undos_name_drained_dirs(struct admin *a, struct event_undo *const *al
         has_topic |= all[i]->topic.len > 0;
     if (!has_topic || kclient_refresh(a->client, &a->err) != 0)
         return;
-    for (const struct kclient_node_call *call = admin_ask_all(a, KP_API_DESCRIBE_LOG_DIRS, &q); call;
-         call = call->next) {
+    for (const struct kclient_node_call *call = admin_ask_all(a, ADMIN_NEEDED, KP_API_DESCRIBE_LOG_DIRS, &q);
+         call; call = call->next) {
         struct kp_describe_log_dirs_response r;
         if (admin_answer(a, call, &r) != 0)
             continue;

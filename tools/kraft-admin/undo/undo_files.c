@@ -57,9 +57,11 @@ static int deliver(struct admin *to, struct delivery *d)
 {
     struct admin *a = d->undoing->a;
     struct slice policy, stamps;
-    int status = configs_value(to, CONFIG_RESOURCE_TOPIC, d->order.topic, "cleanup.policy", &policy);
-    if (status != ADMIN_OK || (status = configs_value(to, CONFIG_RESOURCE_TOPIC, d->order.topic,
-                                                      "message.timestamp.type", &stamps)) != ADMIN_OK)
+    int status = admin_report(to, configs_value(to, ADMIN_NEEDED, CONFIG_RESOURCE_TOPIC, d->order.topic,
+                                                "cleanup.policy", &policy));
+    if (status != ADMIN_OK ||
+        (status = admin_report(to, configs_value(to, ADMIN_NEEDED, CONFIG_RESOURCE_TOPIC, d->order.topic,
+                                                 "message.timestamp.type", &stamps))) != ADMIN_OK)
         return status;
     if (slice_equal_str(stamps, "LogAppendTime"))
         status = admin_refused(a, "%s has LogAppendTime, so nothing shows which records were sent already",
@@ -238,7 +240,7 @@ static int deliver_there(struct admin *there)
 {
     struct delivery *d = (struct delivery *)(uintptr_t)there->args.command;
     struct kp_metadata_response metadata;
-    int status = admin_metadata(there, d->order.topic, &metadata);
+    int status = admin_report(there, admin_metadata(there, ADMIN_NEEDED, d->order.topic, &metadata));
     if (status != ADMIN_OK)
         return status;
     d->was_reached = true;
@@ -299,7 +301,7 @@ static void undo_tails(struct undoing *u, const struct entry *e)
 {
     mirrors_report mirrors;
     const struct entry_part *failed = NULL;
-    u->status = mirror_survey(u->a, NULL, &mirrors);
+    u->status = admin_report(u->a, mirror_survey(u->a, NULL, &mirrors));
     u->is_over = u->status != ADMIN_OK;
     for (int32_t i = e->parts_count - 1; !u->is_over && i >= 0; i--) {
         const struct entry_part *p = &e->parts[i];

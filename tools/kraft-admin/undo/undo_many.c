@@ -176,12 +176,10 @@ static void assign_rounds(struct admin *a, struct plan *p)
 static void try_step(struct admin *a, struct step *s)
 {
     const struct event_undo *u = &s->undo;
-    a->muted = true;
-    int status = s->after ? ADMIN_OK : event_undo_try(a, &s->undo);
-    a->muted = false;
-    if (status != ADMIN_OK) {
+    struct admin_result result = s->after ? ADMIN_SUCCESS : event_undo_try(a, ADMIN_OPTIONAL, &s->undo);
+    if (result.failed) {
         s->state = STEP_REFUSED;
-        s->text = arena_printf(&a->arena, "refused: %s", a->said.text);
+        s->text = arena_printf(&a->arena, "refused: %s", admin_reason(a, result));
     } else if (s->after) {
         s->text = arena_printf(&a->arena, "is undone after entry %s", s->after->undo.entry->id);
     } else if (!entry_can_be_undone(u->entry)) {
@@ -212,10 +210,10 @@ static bool has_earlier_undo(const struct plan *p)
     return false;
 }
 
-static void conclude(struct admin *a, struct step *s, int status, enum step_state next)
+static void conclude(struct admin *a, struct step *s, struct admin_result result, enum step_state next)
 {
-    s->state = status == ADMIN_OK ? next : STEP_FAILED;
-    struct slice text = status == ADMIN_OK ? s->undo.outcome : slice_str(a->said.text);
+    s->state = admin_report(a, result) == ADMIN_OK ? next : STEP_FAILED;
+    struct slice text = result.failed ? slice_str(admin_reason(a, result)) : s->undo.outcome;
     s->text = text.len > 0 ? arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(text)) : "";
 }
 
@@ -228,10 +226,11 @@ static void run_round(struct admin *a, struct plan *p, int32_t round)
             continue;
         bool must_wait =
             s->after && s->after->state != STEP_UNDONE && is_of_type(s->undo.entry, EVENT_OFFSETS_CHANGED);
-        int status = must_wait ? admin_refused(a, "entry %s is not undone: it comes after entry %s",
-                                               s->undo.entry->id, s->after->undo.entry->id)
-                               : event_undo_begin(a, &s->undo);
-        conclude(a, s, status, STEP_BEGUN);
+        struct admin_result result = must_wait
+                                         ? admin_failure(a, "entry %s is not undone: it comes after entry %s",
+                                                         s->undo.entry->id, s->after->undo.entry->id)
+                                         : event_undo_begin(a, &s->undo);
+        conclude(a, s, result, STEP_BEGUN);
     }
     int64_t limit_ms = a->timeout_ms;
     for (struct step *s = p->steps; s < p->steps + p->count; s++) {
@@ -283,7 +282,7 @@ int history_undo_many(struct admin *a)
     static const struct view line = {.line = "Undid entry {id}. {outcome}"};
     struct plan p = {.is_by_time = args_value(&a->args, "since") != NULL};
     bool dry_run = args_flag(&a->args, "dry-run");
-    int status = history_read(a, NULL, true, &p.history);
+    int status = admin_report(a, history_read(a, ADMIN_NEEDED, NULL, true, &p.history));
     if (status != ADMIN_OK || (status = choose(a, &p)) != ADMIN_OK)
         return status;
     share_names(a, &p);
