@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "core/base/assert.h"
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
 #include "core/base/version.h"
@@ -18,6 +19,7 @@
 #include "core/protocol/gen/api_versions_response.h"
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/gen/produce_request.h"
+#include "core/protocol/gen/sent_versions.h"
 #include "core/protocol/header.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/protocol/repeats.h"
@@ -239,6 +241,7 @@ static int renew_session(struct kclient_conn *c, struct errmsg *err)
 
 int kclient_send(struct kclient_conn *c, int api_key, int version, const void *request, struct errmsg *err)
 {
+    MUST(version <= kp_api_max_sent(api_key)); // raise `sent` in the API's schema first
     struct kp_request_header h;
     struct rope rope;
     int rc = renew_session(c, err);
@@ -337,7 +340,8 @@ int kclient_version(const struct kclient_conn *c, int api_key, int limit)
 {
     const struct kp_api_info *api = kp_api_find(api_key);
     int slot = KP_API_SLOT(api_key);
-    int high = api->max_version < c->max_version[slot] ? api->max_version : c->max_version[slot];
+    int sent = kp_api_max_sent(api_key);
+    int high = sent < c->max_version[slot] ? sent : c->max_version[slot];
     int low = api->min_version > c->min_version[slot] ? api->min_version : c->min_version[slot];
     if (limit >= 0 && high > limit)
         high = limit;

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import headers
 import schema
+import senders
 import tables
 import unrolled
 
@@ -29,7 +30,7 @@ def group(message):
 
 def outputs(messages):
     names = [f"{m.c_name}.h" for m in messages]
-    names += ["apis.h", "errors.h", "metadata_records.h", "unrolled_decoders.h", "unrolled_encoders.h"]
+    names += ["apis.h", "errors.h", "metadata_records.h", "sent_versions.h", "unrolled_decoders.h", "unrolled_encoders.h"]
     names += [f"tables_{s}.c" for s in SOURCES]
     return names + ["errors.c", "lookup.c"]
 
@@ -40,6 +41,7 @@ def texts(messages, apis, errors):
     out["apis.h"] = headers.apis_header(apis)
     out["errors.h"] = headers.errors_header(errors)
     out["metadata_records.h"] = headers.metadata_header(messages)
+    out["sent_versions.h"] = senders.header(apis)
     out["unrolled_decoders.h"] = unrolled.decoders_source(messages)
     out["unrolled_encoders.h"] = unrolled.encoders_source(messages)
     for source in SOURCES:
@@ -58,6 +60,7 @@ def main():
     args = parser.parse_args()
     try:
         messages, apis = schema.load([f for f in args.files if f.endswith(".schema")])
+        senders.check(messages, apis)
         if args.list:
             print("\n".join(outputs(messages)))
             return 0

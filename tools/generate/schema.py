@@ -24,6 +24,8 @@ class Field:
         self.default = None  # None: zero, empty; "null"; else an int, float or bool
         self.tag = None
         self.oldform = False  # never compact, also in flexible versions
+        self.reviewed = False  # Kraft's senders allow for its default; see senders.py
+        self.where = ""  # FILE:LINE
         self.comment = ""
 
     @property
@@ -70,6 +72,8 @@ class Api:
         self.removed = False
         self.versions = (0, -1)
         self.stable = -1
+        self.sent = None  # highest version that Kraft's own senders use; None: the schema does not say
+        self.where = ""  # FILE:LINE
         self.flexible = ANY
         self.listeners = []
         self.forwarded = False
@@ -107,7 +111,7 @@ def parse_field(line, where):
     if len(words) < 2:
         raise SchemaError(f"{where}: a field is a name and a type")
     f = Field(words[0])
-    f.comment = comment.strip()
+    f.comment, f.where = comment.strip(), where
     m = re.fullmatch(r"(\[\])?([A-Za-z0-9]+)(\?([0-9+-]*))?", words[1])
     if not m:
         raise SchemaError(f"{where}: bad type {words[1]}")
@@ -124,6 +128,8 @@ def parse_field(line, where):
             f.tag = int(rest.pop(0))
         elif word == "oldform":
             f.oldform = True
+        elif word == "reviewed":
+            f.reviewed = True
         elif parse_range(word):
             f.versions = parse_range(word)
         else:
@@ -133,7 +139,7 @@ def parse_field(line, where):
 
 def parse_head(words, where):
     """Words after the name of an `api`, `metadata`, `group`, `data` or such line."""
-    head = {"key": -1, "versions": None, "flexible": ANY, "listeners": [], "stable": None}
+    head = {"key": -1, "versions": None, "flexible": ANY, "listeners": [], "stable": None, "sent": None}
     words = list(words)
     while words:
         word = words.pop(0)
@@ -142,7 +148,7 @@ def parse_head(words, where):
         elif word == "listeners":
             while words and words[0] in ("broker", "controller"):
                 head["listeners"].append(words.pop(0))
-        elif word in ("key", "stable"):
+        elif word in ("key", "stable", "sent"):
             head[word] = int(words.pop(0))
         elif word == "versions":
             head["versions"] = parse_range(words.pop(0))
@@ -197,6 +203,7 @@ class File:
                 api.stable = api.versions[1] if head["stable"] is None else head["stable"]
                 api.flexible, api.listeners = head["flexible"], head["listeners"]
             api.forwarded = "forwarded" in head
+            api.sent, api.where = head["sent"], where
             self.apis.append(api)
             self.api_head = (words[1], head, self.take_comment() or self.purpose)
         elif kind in ("request", "response"):

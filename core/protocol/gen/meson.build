@@ -4,6 +4,7 @@ generate_py = files('../../../tools/generate/generate.py')
 generate_sources = files(
   '../../../tools/generate/headers.py',
   '../../../tools/generate/schema.py',
+  '../../../tools/generate/senders.py',
   '../../../tools/generate/tables.py',
   '../../../tools/generate/unrolled.py',
 )
@@ -14,7 +15,11 @@ foreach f : schema_files
   fs.read(f)
 endforeach
 
-gen_names = run_command(python, generate_py, '--list', schema_files, check: true).stdout().strip().split('\n')
+gen_list = run_command(python, generate_py, '--list', schema_files, check: false)
+if gen_list.returncode() != 0
+  error(gen_list.stderr()) # with `check`, the mistake in a schema would show only in meson's log
+endif
+gen_names = gen_list.stdout().strip().split('\n')
 gen_files = custom_target('protocol-gen',
   output: gen_names,
   input: schema_files,

@@ -11,6 +11,7 @@
 #include "core/protocol/gen/api_versions_response.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/errors.h"
+#include "core/protocol/gen/sent_versions.h"
 #include "core/server/link/outbound.h"
 #include "core/server/link/peer_login.h"
 
@@ -74,6 +75,7 @@ void peer_line_init(struct peer_line *l, const struct peer_line_opts *opts)
 int32_t peer_line_send(struct peer_line *l, int16_t api, int16_t version, struct rope *body)
 {
     MUST(l->conn != NULL);
+    MUST(version <= kp_api_max_sent(api)); // raise `sent` in the API's schema first
     struct rope frame;
     rope_init(&frame);
     l->correlation = l->correlation == INT32_MAX ? 1 : l->correlation + 1;
@@ -131,8 +133,11 @@ static int slot_of(int16_t api)
 }
 _Static_assert(KP_API_SLOTS <= PEER_LINE_APIS_MAX, "every API has a slot");
 
+// The caller's `max` may be the codec's highest version, which rises before its senders are reviewed.
 int16_t peer_line_version(const struct peer_line *l, int16_t api, int16_t min, int16_t max)
 {
+    if (max > kp_api_max_sent(api))
+        max = kp_api_max_sent(api);
     int slot = slot_of(api);
     if (slot >= 0) {
         if (l->versions[slot].min > min)
