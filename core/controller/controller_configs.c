@@ -12,6 +12,7 @@
 #include "core/controller/security/lockout.h"
 #include "core/controller/protected_topics.h"
 #include "core/controller/tier/tier_store.h"
+#include "core/metadata/config_gate.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "core/protocol/gen/incremental_alter_configs_response.h"
@@ -254,18 +255,41 @@ static struct refusal validate(struct controller *c, int8_t type, struct slice n
                               msg.text); // Kafka has a code of its own for a broker's configs, too
 }
 
-static struct refusal check_topic(struct controller *c, struct slice name,
+static bool is_same_value(struct controller *c, const struct config_key *key, struct slice a, struct slice b)
+{
+    return slice_equal(config_normalize(key, a, c->arena), config_normalize(key, b, c->arena));
+}
+
+// A value that is stored already passes the upgrade gate, or an older node would block every other change of
+// the resource. The default passes too, because that is how an older node behaves.
+static struct refusal check_gate(struct controller *c, int8_t type, struct slice name,
+                                 const struct image_config_entry *entries, int32_t count)
+{
+    for (const struct image_config_entry *e = entries; e < entries + count; e++) {
+        const struct config_key *key = config_find((enum config_kind)type, e->key);
+        struct errmsg why;
+        if (!release_cluster_obeys(c->image, key, &why) &&
+            !is_same_value(c, key, e->value, slice_str(key->value)) &&
+            !is_same_value(c, key, e->value, image_config_value(c->image, type, name, e->key)))
+            return controller__refuse(c, KE_INVALID_CONFIG, "%s", why.text);
+    }
+    return NO_REFUSAL;
+}
+
+// What the values need of the cluster: an object store, or newer nodes.
+static struct refusal check_needs(struct controller *c, int8_t type, struct slice name,
                                   const struct image_config_entry *entries, int32_t count)
 {
-    struct refusal no = tier_store__check_configs(c, name, entries, count);
-    return no.code == KE_NONE ? protected_topics__check_gate(c, name, entries, count) : no;
+    struct refusal no =
+        type == CONFIG_RESOURCE_TOPIC ? tier_store__check_configs(c, name, entries, count) : NO_REFUSAL;
+    return no.code == KE_NONE ? check_gate(c, type, name, entries, count) : no;
 }
 
 struct refusal controller__check_configs(struct controller *c, int8_t type, struct slice name,
                                          const struct image_config_entry *entries, int32_t count)
 {
     struct refusal no = validate(c, type, name, entries, count);
-    return no.code == KE_NONE && type == CONFIG_RESOURCE_TOPIC ? check_topic(c, name, entries, count) : no;
+    return no.code == KE_NONE ? check_needs(c, type, name, entries, count) : no;
 }
 
 static bool sets_other_tier_keys(const struct entries *a, const struct entries *b)
@@ -381,8 +405,8 @@ static struct refusal alter(struct controller *c, int8_t type, struct slice name
     hmap_fini(&seen);
     if (no.code == KE_NONE)
         no = check_changed(c, type, name, now, &next);
-    if (no.code == KE_NONE && type == CONFIG_RESOURCE_TOPIC)
-        no = check_topic(c, name, next.items, next.count);
+    if (no.code == KE_NONE)
+        no = check_needs(c, type, name, next.items, next.count);
     if (no.code == KE_NONE)
         no = check_min_isr(c, type, name, now, &next);
     if (no.code != KE_NONE)

@@ -27,15 +27,6 @@ static struct slice value_in(const struct image_config_entry *entries, int32_t c
     return SLICE_NULL;
 }
 
-struct refusal protected_topics__check_gate(struct controller *c, struct slice topic,
-                                            const struct image_config_entry *entries, int32_t count)
-{
-    if (!protection_is_on(value_in(entries, count, SLICE_LIT(PROTECTED_KEY))) ||
-        topic_is_protected(c->image, topic))
-        return NO_REFUSAL;
-    return controller__require(c, CAPABILITY_PROTECTION, KE_INVALID_CONFIG);
-}
-
 struct refusal protected_topics__check_deletion(struct controller *c, const struct image_topic *t)
 {
     // An incomplete restore has nothing that its backup lacks, and a deletion is how it is abandoned.

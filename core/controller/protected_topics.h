@@ -9,10 +9,6 @@
 struct cleanup_change;
 struct config_edits;
 
-// The upgrade gate, for a topic that is to have these configs.
-struct refusal protected_topics__check_gate(struct controller *c, struct slice topic,
-                                            const struct image_config_entry *entries, int32_t count);
-
 struct refusal protected_topics__check_deletion(struct controller *c, const struct image_topic *t);
 
 // What edits of its own configs do to any topic, on the brokers that have its replicas.

@@ -2,15 +2,22 @@
 // Release levels of registered nodes, and the table of what each level can do.
 #include "core/metadata/release.h"
 
+#include <stdio.h>
+
+#include "core/base/assert.h"
+#include "core/config/key_since.h"
+#include "core/metadata/config_gate.h"
 #include "core/metadata/metadata_version.h"
 
-static const struct {
+struct requirement {
     int16_t since;       // first release level that has it
     bool stock;          // Apache Kafka has it
     const char *action;  // completes "cannot ..."
     const char *feature; // feature that needs it; may be NULL
     const char *topic;   // internal topic that needs it; may be NULL
-} capabilities[CAPABILITY_COUNT] = {
+};
+
+static const struct requirement capabilities[CAPABILITY_COUNT] = {
     [CAPABILITY_REPLICATION] = {RELEASE_REPLICATED, true, "replicate partitions", NULL, NULL},
     [CAPABILITY_REASSIGNMENT] = {RELEASE_REPLICATED, true, "move replicas", NULL, NULL},
     [CAPABILITY_SECURITY] = {RELEASE_REPLICATED, true, "enforce ACLs, logins or quotas", NULL, NULL},
@@ -160,21 +167,27 @@ const char *release_name_of_node(const struct image *image, node_id id)
     return c ? release_name(release_of(c->features, c->features_count)) : NULL;
 }
 
-bool release_can(int16_t level, enum capability what)
+static bool meets(int16_t level, const struct requirement *r)
 {
-    return level == RELEASE_STOCK ? capabilities[what].stock : level >= capabilities[what].since;
+    return level == RELEASE_STOCK ? r->stock : level >= r->since;
 }
 
-static bool node_can(const char *role, node_id id, int16_t level, enum capability what, struct errmsg *why)
+bool release_can(int16_t level, enum capability what)
+{
+    return meets(level, &capabilities[what]);
+}
+
+static bool node_can(const char *role, node_id id, int16_t level, const struct requirement *what,
+                     struct errmsg *why)
 {
     bool stock = level == RELEASE_STOCK;
-    if (release_can(level, what))
+    if (meets(level, what))
         return true;
     if (why)
         (void)err_set(
             why, ERR_UNSUPPORTED,
             "%s %d runs %s, which cannot %s. %s it, or if it is gone for good, use kraft-admin %s %d.", role,
-            id, stock ? "Apache Kafka" : "an older Kraft release", capabilities[what].action,
+            id, stock ? "Apache Kafka" : "an older Kraft release", what->action,
             stock ? "Replace" : "Upgrade",
             strcmp(role, "Broker") == 0 ? "brokers unregister" : "quorum remove", id);
     return false;
@@ -182,10 +195,10 @@ static bool node_can(const char *role, node_id id, int16_t level, enum capabilit
 
 bool release_broker_can(const struct image_broker *broker, enum capability what)
 {
-    return node_can("Broker", broker->id, release_of(broker->features, broker->features_count), what, NULL);
+    return release_can(release_of(broker->features, broker->features_count), what);
 }
 
-bool release_cluster_can(const struct image *image, enum capability what, struct errmsg *why)
+static bool cluster_can(const struct image *image, const struct requirement *what, struct errmsg *why)
 {
     for (const struct image_broker *b = NULL; (b = image_broker_next(image, b)) != NULL;)
         if (!node_can("Broker", b->id, release_of(b->features, b->features_count), what, why))
@@ -194,6 +207,34 @@ bool release_cluster_can(const struct image *image, enum capability what, struct
         if (!node_can("Controller", c->id, release_of(c->features, c->features_count), what, why))
             return false;
     return true;
+}
+
+bool release_cluster_can(const struct image *image, enum capability what, struct errmsg *why)
+{
+    return cluster_can(image, &capabilities[what], why);
+}
+
+static int16_t level_of_version(const char *version)
+{
+    int16_t level = RELEASE_FIRST;
+    while (level <= RELEASE_CURRENT && strcmp(release_name(level), version) != 0)
+        level++;
+    MUST(level <= RELEASE_CURRENT); // `since` in core/config/keys must be a name of release_name()
+    return level;
+}
+
+bool release_cluster_obeys(const struct image *image, const struct config_key *key, struct errmsg *why)
+{
+    const struct config_since *row = config_since_table;
+    while (row->key && row->key != key)
+        row++;
+    if (!row->key)
+        return true;
+    char action[128];
+    (void)snprintf(action, sizeof action, "obey %s", row->key->name);
+    struct requirement r = {
+        .since = level_of_version(row->version), .stock = !(row->key->flags & CONFIG_OURS), .action = action};
+    return cluster_can(image, &r, why);
 }
 
 bool capability_of_feature(struct slice feature, enum capability *out)

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Decides which configs of a copy change. Its row is "ERA " and the configs as last seen
 // (mirror_sync_owners.h).
-#include "core/metadata/protection.h"
-#include "core/metadata/release.h"
+#include "core/base/mem.h"
+#include "core/metadata/config_gate.h"
+#include "core/metadata/mirror/mirror_configs.h"
 #include "core/server/mirror/mirror_sync_priv.h"
 #include "core/server/partition/image_configs.h"
 
@@ -74,25 +75,46 @@ static bool judge(struct sync_task *t, const struct sync_topic *topic, const str
     return false;
 }
 
-// A source describes the protection only where it is set. So it follows the described configs, and its
-// absence lifts that of the copy. A null value is skipped.
-static struct sync_config config_at(struct sync_task *t, const struct sync_topic *topic,
-                                    const described_configs *in, int32_t at)
+static bool is_described_only_if_set(const struct config_key *key)
 {
-    const struct slice key = SLICE_LIT(PROTECTED_KEY);
-    if (at < in->configs_count)
-        return (struct sync_config){
-            in->configs[at].name, slice_equal(in->configs[at].name, key) ? SLICE_NULL : in->configs[at].value,
-            in->configs[at].config_source == CONFIG_SOURCE_TOPIC};
-    struct sync_config c = {key, SLICE_LIT("false"), false};
+    return key && (key->flags & CONFIG_OURS) && (key->flags & CONFIG_INTERNAL);
+}
+
+struct source_configs {
+    struct sync_config *items; // the caller frees them
+    int32_t count;
+};
+
+// A source describes Kraft's own keys, such as kraft.protected, only where they are set. Their absence must
+// remove them from the copy too, so each of them is listed in any case, after the other configs.
+static struct source_configs configs_of_source(const described_configs *in)
+{
+    size_t room =
+        (size_t)(in->configs_count > 0 ? in->configs_count : 0) + config_key_count(CONFIG_KIND_TOPIC);
+    struct source_configs all = {.items = mem_alloc(room * sizeof *all.items)};
     for (int32_t i = 0; i < in->configs_count; i++)
-        if (slice_equal(in->configs[i].name, key))
-            c = (struct sync_config){key, in->configs[i].value, true};
-    if (!c.on_topic || release_cluster_can(t->round.image, CAPABILITY_PROTECTION, NULL))
-        return c;
-    sync__omit(t, "topic " SLICE_FMT ": " PROTECTED_KEY ", until every node here is upgraded",
-               SLICE_ARG(topic->name));
-    return (struct sync_config){key, SLICE_NULL, true};
+        if (!is_described_only_if_set(config_find(CONFIG_KIND_TOPIC, in->configs[i].name)))
+            all.items[all.count++] =
+                (struct sync_config){in->configs[i].name, in->configs[i].value,
+                                     in->configs[i].config_source == CONFIG_SOURCE_TOPIC};
+    for (const struct config_key *k = NULL; (k = config_key_next(CONFIG_KIND_TOPIC, k)) != NULL;) {
+        if (!is_described_only_if_set(k))
+            continue;
+        struct sync_config c = {slice_str(k->name), k->value ? slice_str(k->value) : SLICE_LIT(""), false};
+        for (int32_t i = 0; i < in->configs_count; i++)
+            if (slice_equal(in->configs[i].name, c.name))
+                c = (struct sync_config){c.name, in->configs[i].value,
+                                         in->configs[i].config_source == CONFIG_SOURCE_TOPIC};
+        all.items[all.count++] = c;
+    }
+    return all;
+}
+
+// The controller would refuse such a config, and with it the other changes of the topic.
+static bool waits_for_upgrade(const struct sync_task *t, const struct sync_config *c)
+{
+    return (c->on_topic || mirror_config_is_always_copied(c->name)) &&
+           !release_cluster_obeys(t->round.image, config_find(CONFIG_KIND_TOPIC, c->name), NULL);
 }
 
 void sync__compare_configs(struct sync_task *t, struct sync_topic *topic, const described_configs *in,
@@ -112,9 +134,15 @@ void sync__compare_configs(struct sync_task *t, struct sync_topic *topic, const 
     struct arena scratch;
     arena_init(&scratch);
     strbuf_printf(&seen, "%lld ", (long long)copied_era(t->round.image, topic->local.id));
-    for (int32_t i = 0;
-         i <= in->configs_count && out->configs_count < room && seen.len < COPIED_TEXT_BYTES_MAX; i++) {
-        struct sync_config c = config_at(t, topic, in, i);
+    struct source_configs source = configs_of_source(in);
+    for (int32_t i = 0; i < source.count && out->configs_count < room && seen.len < COPIED_TEXT_BYTES_MAX;
+         i++) {
+        struct sync_config c = source.items[i];
+        if (waits_for_upgrade(t, &c)) {
+            sync__omit(t, "topic " SLICE_FMT ": " SLICE_FMT ", until every node here is upgraded",
+                       SLICE_ARG(topic->name), SLICE_ARG(c.name));
+            continue;
+        }
         if (c.value.len > CONFIG_VALUE_BYTES_MAX)
             continue;
         arena_reset(&scratch);
@@ -138,6 +166,7 @@ void sync__compare_configs(struct sync_task *t, struct sync_topic *topic, const 
         topic->seen = arena_dup_slice(&t->round.arena, strbuf_slice(&seen));
         sync__tag_change(t, &out->unknown_tags, COPIED_TOPIC, topic->name, topic->seen);
     }
+    mem_free(source.items);
     strbuf_fini(&seen);
     arena_fini(&scratch);
 }

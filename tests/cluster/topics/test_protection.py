@@ -112,7 +112,7 @@ def test_an_older_node_starts_on_a_protected_topic_and_closes_the_gate(cluster):
     protect(brokers, 'kept')
     old = release_tools('0.4.0') / 'kraft-server'
     restart_as(brokers[11], old)
-    assert 'Broker 11 runs an older Kraft release, which cannot protect topics' in admin(brokers, f'topics create new -c {KEY}=true', check=False).stderr
+    assert 'Broker 11 runs an older Kraft release, which cannot obey kraft.protected' in admin(brokers, f'topics create new -c {KEY}=true', check=False).stderr
     assert 'is protected' in admin(brokers, 'topics delete kept', check=False).stderr
     restart_as(brokers.controllers[0], old)
     admin(brokers, 'topics alter kept -c segment.ms=1d')

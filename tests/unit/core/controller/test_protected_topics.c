@@ -6,6 +6,8 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "core/config/key_since.h"
+#include "core/metadata/config_gate.h"
 #include "core/metadata/protection.h"
 #include "core/protocol/gen/delete_topics_request.h"
 #include "core/protocol/gen/delete_topics_response.h"
@@ -188,6 +190,24 @@ static void nothing_becomes_protected_beside_an_older_broker(void **state)
     assert_int_equal(alter(k, CHANGE, "t", ON), KE_INVALID_CONFIG);
 }
 
+// This also proves that each `since` names a release.
+static void the_gate_names_the_broker_that_ignores_a_key(void **state)
+{
+    struct cluster *k = *state;
+    for (const struct config_since *row = config_since_table; row->key; row++)
+        assert_true(release_cluster_obeys(k->img, row->key, NULL));
+    struct kp_broker_registration_request *old = cluster_registration(k, 4, 104, "r1");
+    old->features[old->features_count - 1].max_supported_version = RELEASE_0_4;
+    assert_int_equal(cluster_register(k, old), OK);
+    struct errmsg why;
+    assert_false(
+        release_cluster_obeys(k->img, config_find(CONFIG_KIND_TOPIC, SLICE_LIT(PROTECTED_KEY)), &why));
+    assert_non_null(
+        strstr(why.text, "Broker 4 runs an older Kraft release, which cannot obey " PROTECTED_KEY));
+    assert_true(
+        release_cluster_obeys(k->img, config_find(CONFIG_KIND_TOPIC, SLICE_LIT("retention.ms")), NULL));
+}
+
 TEST_GROUP("protected_topics")
 {
     const struct CMUnitTest tests[] = {
@@ -197,6 +217,7 @@ TEST_GROUP("protected_topics")
         cmocka_unit_test_setup_teardown(alter_configs_lifts_it_only_by_name, start, stop),
         cmocka_unit_test_setup_teardown(the_resources_of_a_request_are_judged_together, start, stop),
         cmocka_unit_test_setup_teardown(nothing_becomes_protected_beside_an_older_broker, start, stop),
+        cmocka_unit_test_setup_teardown(the_gate_names_the_broker_that_ignores_a_key, start, stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
