@@ -7,7 +7,7 @@
 // level, name, changes metadata, RegisterBroker, BrokerRegistrationChange, Partition, PartitionChange, Fetch,
 // ListOffsets
 static const struct metadata_version versions[] = {
-    {7, "3.3-IV3", false, 1, 1, 0, 0, 13, 7},   {8, "3.4-IV0", true, 2, 1, 0, 0, 13, 7},
+    {7, "3.3-IV3", true, 1, 1, 0, 0, 13, 7},    {8, "3.4-IV0", true, 2, 1, 0, 0, 13, 7},
     {9, "3.5-IV0", false, 2, 1, 0, 0, 14, 8},   {10, "3.5-IV1", false, 2, 1, 0, 0, 15, 8},
     {11, "3.5-IV2", true, 2, 1, 0, 0, 15, 8},   {12, "3.6-IV0", false, 2, 1, 0, 0, 15, 8},
     {13, "3.6-IV1", true, 2, 1, 0, 0, 15, 8},   {14, "3.6-IV2", true, 2, 1, 0, 0, 15, 8},

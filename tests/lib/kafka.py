@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Apache Kafka's own client and tools, fetched by Maven once, as users of both would run them."""
 import fcntl
+import filecmp
 import os
 import shutil
 import subprocess
@@ -14,12 +15,16 @@ JVM = ['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1']
 
 
 def fetch(project, lib, *options):
-    """Copies the jars of the pom.xml in `project` to `lib`, once; returns their class path entry."""
+    """Copies the jars of the pom.xml in `project` to `lib`, once for each text of it; returns their class path entry."""
     os.makedirs(lib, exist_ok=True)
     with open(os.path.join(lib, 'lock'), 'w') as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # test files run in parallel
-        if not any(n.endswith('.jar') for n in os.listdir(lib)):
-            shutil.copy(os.path.join(project, 'pom.xml'), lib)
+        jars = [os.path.join(lib, n) for n in os.listdir(lib) if n.endswith('.jar')]
+        pom, fetched = os.path.join(project, 'pom.xml'), os.path.join(lib, 'pom.xml')
+        if not jars or (os.path.exists(fetched) and not filecmp.cmp(pom, fetched, shallow=False)):
+            for jar in jars:  # of the release that it named before
+                os.remove(jar)
+            shutil.copy(pom, lib)
             subprocess.run(['mvn', '-q', '-B', 'dependency:copy-dependencies', f'-DoutputDirectory={lib}', *options], cwd=lib, check=True)
     return f'{lib}/*'
 
