@@ -181,9 +181,10 @@ name_ignored_variables() { # name_ignored_variables CLUSTER-ID
 }
 
 # A headless service or a network alias has an address for each container.
+# Where only loopback has an IPv4 address, getent by default finds none, not even that of localhost.
 is_this_container() { # is_this_container HOST
     local addresses address
-    mapfile -t addresses < <(getent ahostsv4 "$1" | awk '{ print $1 }' | sort -u)
+    mapfile -t addresses < <(getent --no-addrconfig ahostsv4 "$1" | awk '{ print $1 }' | sort -u)
     [[ ${#addresses[@]} == 1 && ${addresses[0]} == 127.* ]] && return
     for address in "${addresses[@]}"; do
         [[ " $(hostname -i) " == *" $address "* ]] || return 1

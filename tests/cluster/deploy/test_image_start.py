@@ -3,6 +3,7 @@
 import json
 import pathlib
 import shutil
+import subprocess
 import time
 
 import pytest
@@ -230,6 +231,17 @@ def test_the_default_node_keeps_its_static_voter_beside_bootstrap_servers(cluste
     image.launch(node, '--format-only', KAFKA_LOG_DIRS=node.data, KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=node.bootstrap)
     assert node.process.wait(60) == 0, node.log_tail()
     assert 'controller.quorum.voters=1@localhost:9093\n' in pathlib.Path(node.config).read_text()
+
+
+@pytest.mark.parametrize('host', ['localhost', '127.0.0.1'])
+def test_a_lone_controller_founds_its_quorum_in_a_container_without_a_network(cluster, host):
+    node, without_network = cluster.add(1), ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh']
+    if subprocess.run([*without_network, 'true'], env={'PATH': f'{image.PATH}:/usr/sbin'}, capture_output=True, check=False).returncode != 0:
+        pytest.skip('needs the right to make a network namespace')
+    image.launch(node, '--format-only', prefix=without_network, PATH=f'{image.PATH}:/usr/sbin',
+                 **image.variables(node, 'KAFKA_') | {'KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS': f'{host}:{node.controller_port}'})
+    assert node.process.wait(60) == 0, node.log_tail()
+    assert 'joins the quorum' not in node.log_tail()
 
 
 def test_an_empty_variable_of_bitnami_empties_a_key_that_can_be_empty(cluster):
