@@ -466,12 +466,25 @@ void kp_tag_add_releases(struct kp_unknown_tags *tags, const struct kp_node_rele
     }
 }
 
+static struct slice release_in(const uint8_t *entry)
+{
+    return slice_of(entry + 4, strnlen((const char *)entry + 4, RELEASE_NAME_BYTES));
+}
+
 struct slice kp_tag_find_release(struct slice value, node_id id)
 {
     for (const uint8_t *entry; (entry = take_entry(&value, NODE_RELEASE_BYTES)) != NULL;)
         if ((node_id)bytes_load_be32(entry) == id)
-            return slice_of(entry + 4, strnlen((const char *)entry + 4, RELEASE_NAME_BYTES));
+            return release_in(entry);
     return SLICE_NULL;
+}
+
+node_id kp_tag_find_node_of_release(struct slice value, const char *name)
+{
+    for (const uint8_t *entry; (entry = take_entry(&value, NODE_RELEASE_BYTES)) != NULL;)
+        if (slice_equal_str(release_in(entry), name))
+            return (node_id)bytes_load_be32(entry);
+    return -1;
 }
 
 // KP_TAG_SEARCH_FROM_OFFSET. A value of another length counts as absent.

@@ -261,6 +261,7 @@ struct kp_node_release {
 void kp_tag_add_releases(struct kp_unknown_tags *tags, const struct kp_node_release *nodes, size_t count,
                          struct arena *arena);
 struct slice kp_tag_find_release(struct slice value, node_id id);
+node_id kp_tag_find_node_of_release(struct slice value, const char *name); // the first; -1 if there is none
 
 // ListOffsets request, per partition: a search by time ignores records below this offset; 0 if absent.
 // If only transaction markers are left from there, the answer is the log's end without a timestamp.

@@ -292,24 +292,36 @@ static void compare_logs(struct planner *p, struct original *o)
                      SLICE_ARG(o->copy->name), s->index, s->failure);
 }
 
-// Whether no broker of the source runs a release up to `level`. Those before 0.4.0 do not tell theirs.
-static bool source_is_after(struct planner *p, enum release_level level)
+static struct releases source_releases(struct planner *p)
 {
     if (!p->releases.told.data)
         p->releases = releases_read(p->source);
-    bool is_after = true;
-    for (int32_t i = 0; i < p->all.brokers_count; i++) {
-        struct slice release = kp_tag_find_release(p->releases.told, p->all.brokers[i].node_id);
-        is_after &= release.len > 0;
-        for (int16_t older = RELEASE_0_4; older <= (int16_t)level; older++)
-            is_after &= !slice_equal_str(release, release_name(older));
-    }
-    return is_after;
+    return p->releases;
 }
 
 static bool source_compares(struct planner *p)
 {
-    return source_is_after(p, RELEASE_0_4);
+    struct slice told = source_releases(p).told;
+    bool compares = true;
+    for (int32_t i = 0; i < p->all.brokers_count; i++) {
+        struct slice release = kp_tag_find_release(told, p->all.brokers[i].node_id);
+        compares &= release.len > 0 && !slice_equal_str(release, release_name(RELEASE_0_4));
+    }
+    return compares;
+}
+
+// A tail that is still local can be uploaded before the cut, and the tier can have the beginning of a
+// transaction that was open at the fork. Beside an old node the partition would then be stuck, unreadable and
+// uncut, after the switch. So every tail of a tiered topic needs a source that can cut its tier.
+static void require_tier_cuts(struct planner *p, const struct original *o, partition_id index)
+{
+    const char *lacking = releases_find_lacking(source_releases(p), CAPABILITY_TIER_CUTS, &p->source->arena);
+    if (lacking)
+        plan_say(p, "obstacles",
+                 SLICE_FMT
+                 "-%d is tiered and has a tail, which needs Kraft 0.7 or later on every node of the "
+                 "source, but %s. Upgrade the source, or leave the topic out with --topics",
+                 SLICE_ARG(o->copy->name), index, lacking);
 }
 
 // Earlier releases cut at the fork whatever lies below it, and empty a compacted log that has a tail.
@@ -351,20 +363,16 @@ static log_offset plan_cut(struct planner *p, const struct original *o, int32_t 
     int64_t records = end - (cut > start ? cut : start);
     bool anew = compacted || cut < start;
     log_offset last;
-    bool uploaded = has_config(&o->configs, "remote.storage.enable", "true") &&
-                    try_offset(p->source, o->listed, index, OFFSET_LAST_UPLOADED, &last) && last >= cut;
+    bool tiered = has_config(&o->configs, "remote.storage.enable", "true");
+    bool uploaded =
+        tiered && try_offset(p->source, o->listed, index, OFFSET_LAST_UPLOADED, &last) && last >= cut;
     (void)add_row(p, "cuts", name,
                   json_pack("{s:i, s:I, s:I, s:o, s:b, s:b}", "partition", index, "fork_offset",
                             (json_int_t)cut, "records", (json_int_t)records, "bytes",
                             mirror_number(estimate_bytes(p, o, at, records)), "copied_anew", anew, "uploaded",
                             uploaded));
-    if (uploaded && !source_is_after(p, RELEASE_0_6))
-        plan_say(
-            p, "obstacles",
-            SLICE_FMT
-            "-%d has uploaded records beyond the fork to its tier, and only Kraft 0.7 or later sets those "
-            "aside. Upgrade the source, or leave the topic out with --topics",
-            SLICE_ARG(name), index);
+    if (tiered)
+        require_tier_cuts(p, o, index);
     return cut;
 }
 

@@ -50,3 +50,15 @@ json_t *releases_json(struct releases releases, node_id id)
 {
     return admin_text(kp_tag_find_release(releases.told, id));
 }
+
+const char *releases_find_lacking(struct releases releases, enum capability what, struct arena *arena)
+{
+    if (slice_is_null(releases.told))
+        return "no broker has told which releases the nodes run";
+    for (int16_t level = RELEASE_FIRST; !release_can(level, what); level++) {
+        node_id id = kp_tag_find_node_of_release(releases.told, release_name(level));
+        if (id >= 0)
+            return arena_printf(arena, "node %d runs %s", id, release_name(level));
+    }
+    return NULL;
+}
