@@ -9,8 +9,9 @@ import dataclasses
 import itertools
 import json
 import os
+import shutil
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -63,17 +64,20 @@ class Work:
 
 
 class Place(Site):
-    """A controller and two brokers. Each broker has a small disk and a second log directory."""
+    """A controller and two brokers. Each broker has a small disk and a second log directory.
 
-    def __init__(self, stack: contextlib.ExitStack, store: Path | None = None) -> None:
+    `shape` gives another quorum, as for `quorum.build`.
+    """
+
+    def __init__(self, stack: contextlib.ExitStack, store: Path | None = None, **shape: Any) -> None:
         self.stack, self.disks = stack, dict[int, hosts.Disk]()
         self.cluster = kraft.Cluster()
         self.mounts = stack.enter_context(contextlib.ExitStack())
         stack.push(self.end)
         self.store = store or Path(self.cluster.root, 'store')
         self.store.mkdir(exist_ok=True)
-        self.settings = SETTINGS | sites.tiering(self.store) | {'remote.log.manager.task.interval.ms': 500}
-        super().__init__([], quorum.build(self.cluster, 1, 0, extra=self.settings)[0])
+        settings = SETTINGS | sites.tiering(self.store) | {'remote.log.manager.task.interval.ms': 500}
+        super().__init__([], quorum.build(self.cluster, brokers=0, extra=settings, **{'controllers': 1} | shape)[0])
         kraft.start_all([*self.controllers, self.add_broker(11), self.add_broker(12)])
         disaster.wait_brokers(self)
 
@@ -89,10 +93,10 @@ class Place(Site):
         """Formatted, but not started."""
         self.disks[node_id] = hosts.Disk(f'{self.cluster.root}/disk-{node_id}', DISK_BYTES)
         self.mounts.callback(self.disks[node_id].remove)
-        node = self.cluster.add(node_id, roles='broker', bootstrap=self.controllers[0].bootstrap, extra=self.settings)
+        node = self.cluster.add(node_id, roles='broker', bootstrap=self.controllers[0].bootstrap, extra=self.controllers[0].extra)
         directories = {'log.dirs': f'{self.disk(node)},{self.old_disk(node)}', 'metadata.log.dir': node.data}
         sasl.add_listeners(node, directories | sasl.listener_settings('USERS', [SCRAM]), USERS='SASL_PLAINTEXT')
-        node.format(self.cluster.cluster_id, '--no-initial-controllers')
+        node.format(self.cluster.cluster_id)
         self.nodes.append(node)
         return node
 
@@ -101,6 +105,20 @@ class Place(Site):
 
     def old_disk(self, node: kraft.Node) -> Path:
         return Path(f'{node.data}-old')
+
+    def unplug(self, node: kraft.Node) -> Callable[[], None]:
+        """The broker's machine dies and loses its disks. Returns what mounts them again, in place of later ones."""
+        node.kill()
+        node.reboot()
+        folders = self.disk(node), self.old_disk(node), Path(node.data)
+        for folder in folders:
+            folder.rename(f'{folder}.unplugged')
+
+        def plug_in() -> None:
+            for folder in folders:
+                shutil.rmtree(folder, ignore_errors=True)
+                Path(f'{folder}.unplugged').rename(folder)
+        return plug_in
 
     def ask(self, *args: Any) -> Any:
         return json.loads(self.admin(*args, '-o', 'json').stdout)
@@ -117,6 +135,15 @@ class Place(Site):
             done = self.admin('topics', 'describe', '--unhealthy', check=False)
             return done.returncode == 0 and not done.stdout.strip()
         kraft.wait_for('all replicas in sync', is_in_sync, 120, 0.3)
+
+    def wait_voters(self) -> None:
+        """Until each controller is a voter that has the whole log."""
+        def is_whole() -> bool:
+            done = self.admin('quorum', 'describe', '-o', 'json', check=False)
+            rows = json.loads(done.stdout)['replicas'] if done.returncode == 0 else []
+            voters = [(row['node'], row['state'], row['lag']) for row in rows if row['role'] in ('leader', 'voter')]
+            return sorted(voters) == [(node.id, 'online', 0) for node in self.controllers]
+        kraft.wait_for('all voters', is_whole, 120, 0.3)
 
     def drain_old_disks(self) -> None:
         for node in self.nodes:
@@ -137,9 +164,9 @@ class LivedIn:
     The mirror is paused, and `west` has the state `copied`. Since then every topic has grown and every group has moved on.
     """
 
-    def __init__(self, stack: contextlib.ExitStack) -> None:
+    def __init__(self, stack: contextlib.ExitStack, **shape: Any) -> None:
         self.stack, self.work, self.numbers = stack, Work(), itertools.count()
-        self.site = self.east = Place(stack)
+        self.site = self.east = Place(stack, **shape)
         self.west = Place(stack)
         self.move_in()
         self.write(TIERED, 8)

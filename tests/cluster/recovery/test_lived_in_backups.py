@@ -4,7 +4,8 @@ import shutil
 
 import pytest
 from backups import Backup
-from lived_in import PARTITIONS, PLAIN, READERS, TIERED, short
+from lived_in import EVENT_BYTES, PARTITIONS, PLAIN, READERS, TIERED, short
+from sites import until
 
 pytestmark = pytest.mark.slow
 
@@ -24,6 +25,23 @@ def test_a_new_cluster_takes_the_place_of_one_that_was_backed_up_beside_its_trim
     assert {row['result'] for row in backup.run('restore', '--at', 'newest', timeout=300)} == {'restored'}
     assert 'warning' not in backup.said
     life.site.admin('cleanup', 'resume', '--yes')
+    life.check()
+
+
+def test_a_restore_that_is_killed_within_the_tiered_topic_is_resumed(life, tmp_path):
+    backup = Backup(life.east, tmp_path / 'backup')
+    backup.run('create')
+    life.east.kill()
+    life.west.kill()
+    backup.site = site = life.new_place()
+    with backup.start('restore', '--at', 'newest') as restore:
+        try:
+            until('the first uploads', lambda: len(list(site.store.rglob('*.segment'))) > 2)
+        finally:
+            restore.kill()
+    assert 'restore_unfinished' in site.admin('health', '-o', 'json', check=False).stdout
+    backup.run('restore', '--at', 'newest', timeout=300)
+    site.admin('cleanup', 'resume', '--yes')
     life.check()
 
 
@@ -53,6 +71,31 @@ def test_the_store_alone_gives_the_tiered_topic_up_to_the_offset_that_it_names(l
     got = [short(value) for value in site.values(TIERED)]
     assert got == life.work.written[TIERED][:len(got)] and end - markers <= len(got) <= end == site.offset(TIERED)
     assert len(got) >= len(life.copied.written[TIERED]) - 16  # all but what the disk had room for
+
+
+@pytest.mark.parametrize('remedy', ['restore', 'trim'])
+def test_an_object_that_the_store_has_lost_is_put_back_or_its_records_are_trimmed(life, tmp_path, remedy):
+    east, written = life.east, life.work.written[TIERED]
+    oldest = written[0].split('+')[0].encode() + b'.'
+    lost, = (path for path in east.store.rglob('*.segment') if oldest in path.read_bytes())
+    count = lost.read_bytes().count(b'.' * (EVENT_BYTES - 100))
+    shutil.move(lost, tmp_path / 'object')
+    for node in east.nodes:  # by default, the search that notices a loss can be hours away
+        node.extra['kraft.remote.log.sweep.interval.ms'] = 1000
+        node.write_config()
+        node.stop()
+        node.start()
+        east.wait_in_sync()
+    until('the alert', lambda: 'remote_segments_missing' in east.admin('health', '-o', 'json', check=False).stdout)
+    if remedy == 'restore':
+        shutil.move(tmp_path / 'object', lost)
+    else:
+        east.admin('topics', 'trim', TIERED, '-p', '0', '--before', str(count), '--yes')
+        east.admin('groups', 'reset-offsets', READERS[TIERED], '--topic', TIERED, '--to-earliest', '--yes')
+        del written[:count]
+        life.work.finished -= set(written)
+    life.check()
+    east.admin('health', '--wait', '60', timeout=120)
 
 
 def test_copied_directories_are_put_back_and_the_history_names_the_later_records(life, tmp_path):

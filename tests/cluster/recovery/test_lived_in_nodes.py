@@ -6,6 +6,7 @@ import shutil
 import disaster
 import kraft
 import pytest
+import quorum
 import replicated
 from lived_in import DISK_BYTES, PLAIN, READERS, TIERED, bytes_in
 from sites import until
@@ -23,17 +24,9 @@ def test_the_cluster_has_its_past_and_passes_the_check_untouched(life):
     life.check()
 
 
-def wipe(site, node):
-    """The machine is new, and has neither the old disks nor the old metadata."""
-    node.kill()
-    node.reboot()
-    for folder in site.disk(node), site.old_disk(node), node.data:
-        shutil.rmtree(folder)
-
-
 def test_a_dead_broker_is_replaced_under_its_id_and_then_under_another(life):
     east = life.east
-    wipe(east, east[11])
+    east.unplug(east[11])
     east[11].format(east.cluster.cluster_id, '--no-initial-controllers')
     east[11].start()
     east.wait_in_sync()
@@ -46,6 +39,57 @@ def test_a_dead_broker_is_replaced_under_its_id_and_then_under_another(life):
     life.check()
     east[11].stop()
     assert east.wait_leader(TIERED) is spare
+    life.check()
+
+
+def test_the_autopilot_replaces_a_dead_broker_and_a_rebalance_fills_it_when_it_returns(life):
+    east = life.east
+    east.add_broker(13).start()
+    east.admin('log-dirs', 'drain', '13', east.old_disk(east[13]), '--wait', '--yes')
+    east.admin('configs', 'alter', '--all-brokers', '--set', 'kraft.autopilot.dead.after.ms=1000', '--set', 'kraft.autopilot.interval.ms=200')
+    east[12].kill()
+    until('the healing', lambda: {row['broker']: row['replicas'] for row in east.ask('autopilot')['brokers']}.get(12) == 0)
+    east.wait_in_sync()
+    east.admin('configs', 'alter', '--all-brokers', '--delete', 'kraft.autopilot.dead.after.ms')
+    life.check()
+    east[12].start()
+    until('the deletion of the old copies', lambda: not list(east.disk(east[12]).glob('*-stray')))
+    east.admin('rebalance', '--execute', '--wait', '--yes', timeout=300)
+    east.admin('health', '--wait', '60', timeout=120)
+    east[11].stop()
+    life.check()
+
+
+def test_a_replaced_disk_that_has_the_only_copy_of_the_newest_records_is_reclaimed(life):
+    east, node = life.east, life.east[11]
+    east[12].stop()
+    life.write(TIERED, 8)
+    life.live()
+    plug_in = east.unplug(node)
+    node.format(east.cluster.cluster_id)
+    node.start().stop()
+    plug_in()
+    assert 'kraft-format reclaim' in disaster.wait_exit(node.start(wait=False))
+    disaster.succeed('reclaim', node)
+    kraft.start_all(east.nodes)
+    east.wait_in_sync()
+    life.check()
+    east.admin('health', '--wait', '60', timeout=120)
+    node.stop()
+    life.check()
+
+
+def test_after_a_power_cut_of_all_nodes_the_best_logs_lead(life):
+    east = life.east
+    east[12].kill()
+    east.wait_isr(PLAIN, [11])
+    life.write(PLAIN, 5)
+    east.kill()
+    for node in east.nodes:
+        node.reboot()
+    kraft.start_all([*east.controllers, east[12]])
+    east[11].start()
+    east.wait_in_sync()
     life.check()
 
 
@@ -128,6 +172,23 @@ def test_an_unclean_election_names_its_loss_and_undo_brings_that_back(life):
     east.wait_in_sync()
     assert east.admin('health', check=False).returncode == 1
     east.admin('undo', east.entry('unclean election'), '--yes')
+    life.check()
+
+
+@pytest.mark.parametrize('life', [{'controllers': 3}], indirect=True, ids=['dynamic'])
+def test_the_active_controller_loses_its_disk_and_is_replaced(life):
+    east = life.east
+    leader = quorum.wait_leader(east[11])
+    lost, *others = sorted(east.controllers, key=lambda node: node.id != leader)
+    disaster.destroy(lost)
+    life.live()
+    lost.format(east.cluster.cluster_id, '--no-initial-controllers')
+    lost.start(wait=False)
+    east.admin('quorum', 'replace', '--node', str(lost.id), timeout=120)
+    east.admin('health', '--wait', '60', timeout=120)
+    east.wait_voters()
+    others[0].kill()  # so that every change needs the new voter
+    east[11].stop()
     life.check()
 
 

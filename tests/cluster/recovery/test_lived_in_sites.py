@@ -1,9 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """The guide's switchover, drill, failover and failback, on the lived-in cluster and its lagging standby."""
 import copy
+import shutil
 
+import kraft
 import pytest
-from lived_in import MIRROR, PARTITIONS, PLAIN, READERS, TIERED
+import remote_wire
+import txn_wire
+import wire
+from lived_in import MIRROR, PARTITIONS, PLAIN, READERS, TIERED, TRANSACTIONAL
 from sites import until
 
 pytestmark = pytest.mark.slow
@@ -14,6 +19,18 @@ def test_a_planned_switchover_waits_for_the_standby_and_so_does_the_way_back(lif
     life.switch_to(life.west)
     life.check()
     life.switch_to(life.east)
+    life.check()
+
+
+def test_a_switch_that_misses_its_deadline_is_rolled_back_and_can_be_run_again(life):
+    life.west.admin('mirror', 'resume', MIRROR)
+    producer = txn_wire.Producer(life.east.nodes, 'job')
+    assert producer.send(TRANSACTIONAL, 'open') == 0
+    done = life.west.admin('mirror', 'reverse', MIRROR, '--deadline', '3', '--yes', check=False, timeout=120)
+    assert done.returncode == 1 and 'Both clusters are as they were' in done.stderr
+    assert producer.end(False) == 0
+    life.check()
+    life.switch_to(life.west)
     life.check()
 
 
@@ -29,6 +46,50 @@ def test_a_drill_shows_the_copied_state_and_leaves_no_trace(life):
     west.admin('mirror', 'discard', MIRROR, '--yes', timeout=120)
     life.site, life.work = life.east, real
     life.live()
+    life.switch_to(west)
+    life.check()
+
+
+def test_a_site_that_is_lost_during_a_drill_fails_over_without_the_drills_writes(life):
+    west = life.west
+    west.admin('mirror', 'drill', MIRROR, '--yes')
+    life.site, life.work = west, copy.deepcopy(life.copied)
+    for topic in READERS:
+        life.write(topic, 2)
+        life.check_topic(topic)
+    life.east.kill()
+    assert west.admin('mirror', 'discard', MIRROR, '--wait', '0', '--yes', check=False).returncode == 1
+    west.admin('mirror', 'promote', MIRROR, '--force', '--yes', timeout=120)
+    life.work = life.copied
+    life.check()
+
+
+def send_tails(site):
+    """Undoes and accepts each of the site's entries with tails."""
+    site.entry('a failback cut')
+    for line in site.admin('history', '--wide').stdout.splitlines():
+        if 'a failback cut' in line:
+            site.admin('undo', line.split()[0], '--yes', timeout=120)
+            site.admin('accept', line.split()[0], '--yes')
+
+
+def test_a_promotion_is_taken_back_and_what_the_standby_has_accepted_goes_to_the_source(life):
+    west, real = life.west, life.work
+    west.admin('mirror', 'promote', MIRROR, '--force', '--yes')
+    fork = west.offset(TIERED)
+    life.site, life.work = west, copy.deepcopy(life.copied)
+    life.write(TIERED, 16)
+    life.live()
+    with wire.Client(west.wait_leader(TIERED).port) as client:
+        until('a tail that only the store has', lambda: remote_wire.list_offset(client, TIERED, remote_wire.LOCAL_START).offset > fork)
+    until('the alert', lambda: 'mirror_writable_twice' in str(west.status(MIRROR).get('problems')))
+    west.admin('mirror', 'discard', MIRROR, '--force', '--yes', timeout=180)
+    send_tails(west)
+    for topic, values in life.work.written.items():
+        real.written[topic] += [value for value in values if value not in life.copied.written[topic]]
+    real.prices |= life.work.prices
+    life.site, life.work = life.east, real
+    life.wait_for_standby()
     life.switch_to(west)
     life.check()
 
@@ -63,13 +124,37 @@ def test_a_lost_site_fails_over_and_back_and_its_last_records_follow(life):
     east.wait_in_sync()
     until('the old source', lambda: TIERED in west.admin('mirror', 'reverse', MIRROR, '--dry-run', check=False).stdout)
     west.admin('mirror', 'reverse', MIRROR, '--yes', timeout=180)
-    east.entry('a failback cut')
-    for line in east.admin('history', '--wide').stdout.splitlines():
-        if 'a failback cut' in line:
-            east.admin('undo', line.split()[0], '--yes', timeout=120)
-            east.admin('accept', line.split()[0], '--yes')
+    send_tails(east)
     for topic, values in tails.items():
         life.work.written[topic] += values
     life.work.prices = prices | life.work.prices
+    life.switch_to(east)
+    life.check()
+
+
+def test_a_site_that_was_restored_from_an_older_disk_image_fails_back(life, tmp_path):
+    """Its object store is not restored, and so has later uploads."""
+    east, west = life.east, life.west
+    folders = [east.controllers[0].data, *(folder for node in east.nodes for folder in (node.data, east.disk(node), east.old_disk(node)))]
+    with kraft.frozen(*east.cluster.nodes):
+        for number, folder in enumerate(folders):
+            shutil.copytree(folder, tmp_path / str(number))
+    west.admin('mirror', 'resume', MIRROR)
+    life.write(TIERED, 16)
+    life.live()
+    life.wait_for_standby()
+    east.kill()
+    west.admin('mirror', 'promote', MIRROR, '--force', '--yes')
+    life.site = west
+    life.check()
+    for node in east.nodes:
+        node.reboot()
+    for number, folder in enumerate(folders):
+        shutil.rmtree(folder)
+        shutil.copytree(tmp_path / str(number), folder)
+    east.start()
+    east.wait_in_sync()
+    until('the old source', lambda: TIERED in west.admin('mirror', 'reverse', MIRROR, '--dry-run', check=False).stdout)
+    west.admin('mirror', 'reverse', MIRROR, '--yes', timeout=180)
     life.switch_to(east)
     life.check()

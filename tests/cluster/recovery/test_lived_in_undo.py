@@ -21,6 +21,22 @@ def test_deleted_topics_come_back_and_the_tiered_one_is_refused_by_name(life):
     assert refused.returncode == 1 and 'tiered' in refused.stderr
 
 
+def test_a_deleted_topic_gets_its_name_back_from_one_that_a_producer_has_written_to(life):
+    east = life.east
+    east.admin('topics', 'delete', PLAIN, '--yes')
+    deletion = east.entry(f'{PLAIN} was deleted')
+    east.create_topic(PLAIN, [[11, 12]])
+    east.admin('produce', PLAIN, input='meanwhile')
+    assert 'TOPIC_ALREADY_EXISTS' in east.admin('undo', deletion, '--yes', check=False).stderr
+    east.admin('topics', 'delete', PLAIN, '--yes')
+    newer = until('the newer deletion', lambda: (entry := east.entry(f'{PLAIN} was deleted')) != deletion and entry)
+    east.admin('undo', deletion, '--yes')
+    east.admin('undo', newer, '--as', 'saved', '--yes')
+    assert east.values('saved') == ['meanwhile']
+    east.admin('topics', 'delete', 'saved', '--yes')
+    life.check()
+
+
 @pytest.mark.parametrize('mistake', ['trim', 'retention'])
 def test_removed_records_come_back_in_a_topic_where_the_group_goes_on(life, mistake):
     east, wanted = life.east, life.work.unfinished(PLAIN)
@@ -46,6 +62,13 @@ def test_reset_groups_get_their_positions_back_and_a_share_group_those_that_were
         if topic != QUEUE:
             east.admin('undo', east.entry(f'group {group} was reset', 'forward'), '--yes')
     east.admin('groups', 'reset-offsets', READERS[QUEUE], '--from-file', '-', '--yes', input=saved)
+    life.check()
+
+
+def test_deleted_consumer_groups_get_their_positions_back(life):
+    for group in (group for topic, group in READERS.items() if topic != QUEUE):
+        life.east.admin('groups', 'delete', group, '--yes')
+        life.east.admin('undo', life.east.entry(f'group {group} ', 'deleted'), '--yes')
     life.check()
 
 
