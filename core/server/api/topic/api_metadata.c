@@ -86,6 +86,30 @@ static void answer_brokers(struct request *rq, struct kp_metadata_response *out,
     }
 }
 
+// Returns whether all were alive.
+static bool keep_alive_brokers(struct request *rq, const struct image *image, broker_id *ids, int32_t *count)
+{
+    int32_t before = *count;
+    *count = 0;
+    for (int32_t i = 0; i < before; i++) {
+        if (cluster_view_alive(image, ids[i], rq->ctx->listener_name)) {
+            ids[(*count)++] = ids[i];
+        }
+    }
+    return *count == before;
+}
+
+// A client of version 0 looks up every replica among the answer's brokers, which lack the fenced ones. So
+// those replicas are left out too, and an error says that the list is incomplete.
+static void leave_out_dead_replicas(struct request *rq, const struct image *image, partition_answer *to)
+{
+    (void)keep_alive_brokers(rq, image, to->isr_nodes, &to->isr_nodes_count);
+    if (!keep_alive_brokers(rq, image, to->replica_nodes, &to->replica_nodes_count) &&
+        to->error_code == KE_NONE) {
+        to->error_code = KE_REPLICA_NOT_AVAILABLE;
+    }
+}
+
 static void answer_partition(struct request *rq, const struct image *image, const struct image_partition *p,
                              partition_id index, partition_answer *to)
 {
@@ -99,6 +123,9 @@ static void answer_partition(struct request *rq, const struct image *image, cons
     to->isr_nodes = cluster_view_ids(rq, partition_isr(p), p->isr_count);
     to->isr_nodes_count = p->isr_count;
     to->offline_replicas = cluster_view_offline(rq, image, p, &to->offline_replicas_count);
+    if (rq->version == 0) {
+        leave_out_dead_replicas(rq, image, to);
+    }
 }
 
 static void answer_topic(struct request *rq, const struct metadata_op *op, const struct image *image,

@@ -160,6 +160,45 @@ static void null_topics_are_all_and_empty_ones_are_none(void **unused)
                      6);
 }
 
+static void share_t_0_with_a_fenced_broker(struct record_list *l)
+{
+    static broker_id both[] = {1, 2};
+    struct kp_partition_record *p = &record_list_add(l, METADATA_PARTITION, 0)->body.partition;
+    p->topic_id.b[3] = 1;
+    p->partition_id = 0;
+    p->replicas = p->isr = both;
+    p->replicas_count = p->isr_count = 2;
+    p->leader = 1;
+    p->leader_epoch = p->partition_epoch = 1;
+    struct kp_fence_broker_record *fence = &record_list_add(l, METADATA_FENCE_BROKER, 0)->body.fence_broker;
+    fence->id = 2;
+    fence->epoch = 2;
+}
+
+static void only_version_0_leaves_out_the_replicas_of_a_fenced_broker(void **unused)
+{
+    (void)unused;
+    fixture_change(&f, share_t_0_with_a_fenced_broker);
+    struct client *c = fixture_connect(&f, 0);
+    const struct kp_metadata_response_metadata_response_partition *p =
+        metadata(c, 0, "t")->topics[0].partitions;
+    assert_int_equal(p[0].error_code, KE_REPLICA_NOT_AVAILABLE);
+    assert_int_equal(p[0].leader_id, 1);
+    assert_int_equal(p[0].replica_nodes_count, 1);
+    assert_int_equal(p[0].replica_nodes[0], 1);
+    assert_int_equal(p[0].isr_nodes_count, 1);
+    assert_int_equal(p[1].error_code, KE_NONE);
+
+    p = metadata(c, 0, "elsewhere")->topics[0].partitions;
+    assert_int_equal(p[0].error_code, KE_LEADER_NOT_AVAILABLE);
+    assert_int_equal(p[0].replica_nodes_count, 0);
+
+    p = metadata(c, 1, "t")->topics[0].partitions;
+    assert_int_equal(p[0].error_code, KE_NONE);
+    assert_int_equal(p[0].replica_nodes_count, 2);
+    assert_int_equal(p[0].isr_nodes_count, 2);
+}
+
 static void a_missing_topic_is_asked_of_the_controller(void **unused)
 {
     (void)unused;
@@ -662,6 +701,7 @@ TEST_GROUP("broker")
         BROKER_TEST(a_malformed_body_closes_only_its_connection),
         BROKER_TEST(metadata_answers_every_version),
         BROKER_TEST(null_topics_are_all_and_empty_ones_are_none),
+        BROKER_TEST(only_version_0_leaves_out_the_replicas_of_a_fenced_broker),
         BROKER_TEST(a_missing_topic_is_asked_of_the_controller),
         BROKER_TEST(metadata_that_waits_for_a_creation_outlives_its_image),
         BROKER_TEST(a_topic_that_is_named_twice_is_told_once),
