@@ -13,6 +13,7 @@
 #       sanitizers  the slow unit tests under ASan, and the simulator's trace under gcc, ASan and Clang
 #       fuzz        each fuzzer for 15 seconds
 #       planted     every planted bug
+#       kafka       Apache Kafka's own integration tests
 #       optional    client matrices, Docker, Apache Kafka and object stores
 #   tests/run.sh --extended           the parts models, optional and planted, and the lints
 #   tests/run.sh --fresh MINUTES      only the simulator, with random seeds: half of the minutes combine its features, and its modes share the rest (KRAFT_SEED sets the first seed)
@@ -23,7 +24,7 @@ cd "$(dirname "$0")/.." || exit 1
 logs=$PWD/build/test-logs
 python=$PWD/build/test-venv/bin/python
 sim=tests/sim/runner/sim_run
-nightly_parts=(models seeds processes upgrades sanitizers fuzz planted optional)
+nightly_parts=(models seeds processes upgrades sanitizers fuzz planted kafka optional)
 [ ! -d ../shared/vectors ] || export KRAFT_SHARED=${KRAFT_SHARED:-$PWD/../shared}
 
 # shellcheck source=tests/sim/modes.sh
@@ -289,6 +290,7 @@ nightly_models() { MALLOC_PERTURB_=0 stage unit-long unit build --suite long --s
 nightly_seeds() { sim_fixed_seeds nightly; }
 nightly_fuzz() { stage build-fuzzers build_fuzzers && stage fuzz sanitized fuzz_all; }
 nightly_planted() { stage planted-bugs "$python" tests/planted/run.py; }
+nightly_kafka() { KRAFT_BUILD=$PWD/build stage kafka "$python" tests/kafka/run.py; }
 
 nightly_processes() {
     stage last-release "$python" tests/lib/releases.py --last

@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [models, seeds, processes, upgrades, sanitizers, fuzz, planted, optional]
+        part: [models, seeds, processes, upgrades, sanitizers, fuzz, planted, kafka, optional]
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:
