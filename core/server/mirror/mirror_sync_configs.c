@@ -3,7 +3,6 @@
 // (mirror_sync_owners.h).
 #include "core/base/mem.h"
 #include "core/metadata/config_gate.h"
-#include "core/metadata/mirror/mirror_configs.h"
 #include "core/server/mirror/mirror_sync_priv.h"
 #include "core/server/partition/image_configs.h"
 
@@ -110,11 +109,12 @@ static struct source_configs configs_of_source(const described_configs *in)
     return all;
 }
 
-// The controller would refuse such a config, and with it the other changes of the topic.
-static bool waits_for_upgrade(const struct sync_task *t, const struct sync_config *c)
+// The controller would refuse such a value, and with it the other changes of the topic. An older controller
+// refuses even the default, because it does not know the key. A removal always passes.
+static bool waits_for_upgrade(const struct sync_task *t, struct slice name, struct seen_value value)
 {
-    return (c->on_topic || mirror_config_is_always_copied(c->name)) &&
-           !release_cluster_obeys(t->round.image, config_find(CONFIG_KIND_TOPIC, c->name), NULL);
+    return value.kind == SEEN_OWN &&
+           !release_cluster_obeys(t->round.image, config_find(CONFIG_KIND_TOPIC, name), NULL);
 }
 
 void sync__compare_configs(struct sync_task *t, struct sync_topic *topic, const described_configs *in,
@@ -138,16 +138,18 @@ void sync__compare_configs(struct sync_task *t, struct sync_topic *topic, const 
     for (int32_t i = 0; i < source.count && out->configs_count < room && seen.len < COPIED_TEXT_BYTES_MAX;
          i++) {
         struct sync_config c = source.items[i];
-        if (waits_for_upgrade(t, &c)) {
-            sync__omit(t, "topic " SLICE_FMT ": " SLICE_FMT ", until every node here is upgraded",
-                       SLICE_ARG(topic->name), SLICE_ARG(c.name));
-            continue;
-        }
         if (c.value.len > CONFIG_VALUE_BYTES_MAX)
             continue;
         arena_reset(&scratch);
         struct sync_config_plan plan = sync_config_plan(&t->round.mirror, &local, &c, replicas, &scratch);
-        if (judge(t, topic, &last, &c, &plan, &scratch)) {
+        bool is_due = judge(t, topic, &last, &c, &plan, &scratch);
+        if (is_due && waits_for_upgrade(t, c.name, plan.after)) {
+            sync__omit(t, "topic " SLICE_FMT ": " SLICE_FMT ", until every node here is upgraded",
+                       SLICE_ARG(topic->name), SLICE_ARG(c.name));
+            // Without the last look, a value that was copied earlier would pass for one that was set here,
+            // and would never give way.
+            plan.now = sync_seen_find(last.configs, last.swapped, c.name);
+        } else if (is_due) {
             if (out->configs_count == 0)
                 out->configs = SYNC_ARRAY(&t->batch, out->configs, room);
             out->configs[out->configs_count++] = (struct kp_commit_mirror_request_config){

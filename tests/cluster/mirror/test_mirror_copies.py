@@ -166,6 +166,31 @@ def test_a_config_that_an_older_broker_would_ignore_is_copied_only_once_that_is_
     until('the protection', lambda: configs().get('kraft.protected') == 'true')
 
 
+def test_a_copied_config_that_changes_beside_an_older_broker_still_follows_the_source(east, west):
+    def configs(topic):
+        return json.loads(west.admin('topics', 'describe', topic, '-o', 'json').stdout)[0]['configs']
+    topics = 'lifted-by-value', 'lifted-by-removal'
+    for topic in topics:
+        east.admin('topics', 'create', topic, '-c', 'kraft.protected=true')
+    west.mirror('lifted', east)
+    until('both copies', lambda: len(west.status('lifted')['topics']) == 2)
+    register_broker_of_0_4(west[1], 9)
+    try:
+        until('the older broker', lambda: '0.4.0' in west.admin('brokers', 'list', check=False).stdout)
+        for topic in topics:
+            east.admin('topics', 'alter', topic, '-c', 'max.message.bytes=77777')
+        until('a round beside it', lambda: all(configs(topic).get('max.message.bytes') == '77777' for topic in topics))
+        assert [configs(topic)['kraft.protected'] for topic in topics] == ['true', 'true']
+        east.admin('topics', 'alter', topics[0], '-c', 'kraft.protected=false')
+        east.admin('configs', 'alter', topics[1], '--delete', 'kraft.protected')
+        until('the removal', lambda: 'kraft.protected' not in configs(topics[1]))
+        until('the line', lambda: f'topic {topics[0]}: kraft.protected, until every node here is upgraded' in west.status('lifted')['not_copied'])
+    finally:
+        west.admin('brokers', 'unregister', '9')
+    until('the value', lambda: configs(topics[0])['kraft.protected'] == 'false')
+    until('the end of the line', lambda: 'kraft.protected' not in str(west.status('lifted')['not_copied']))
+
+
 def test_a_topic_that_is_created_again_stops_until_its_copy_is_deleted(east, west):
     east.create_topic('again', [[1], [1]])
     east.create_topic('again-other', [[1]])
