@@ -225,6 +225,8 @@ static void on_found(void *data, node_id active)
 static void on_heartbeat_line(void *data, node_id active)
 {
     struct server *s = data;
+    if (active >= 0)
+        forwarder_learn_versions(s->forwarder, s->heartbeats);
     on_found(s, active);
     server_note_kafka(s, controller_channel_is_kafka(s->heartbeats));
     if (active < 0 && s->lifecycle)

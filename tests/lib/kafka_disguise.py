@@ -9,7 +9,8 @@ import kraft
 import messages
 
 FETCH, API_VERSIONS, VOTE, FETCH_SNAPSHOT, DESCRIBE_CLUSTER, FIRST_OWN_API = 1, 18, 52, 59, 60, 20000
-NEWEST = {FETCH: 16, FETCH_SNAPSHOT: 0}
+ALTER_PARTITION_REASSIGNMENTS, DESCRIBE_QUORUM, UPDATE_FEATURES, ENVELOPE = 45, 55, 57, 58
+NEWEST = {FETCH: 16, FETCH_SNAPSHOT: 0, ALTER_PARTITION_REASSIGNMENTS: 0, DESCRIBE_QUORUM: 1, UPDATE_FEATURES: 1}
 INVALID_REQUEST = 42
 
 
@@ -61,6 +62,11 @@ class Disguise:
             return receive_frame(server)
 
         api, version, _, client_id_size = struct.unpack_from('>hhih', request)
+        if api == ENVELOPE:
+            at = 11 + client_id_size
+            while request[at] & 0x80:  # the length of the request inside
+                at += 1
+            api, version = struct.unpack_from('>hh', request, at + 1)
         if api >= FIRST_OWN_API or api == DESCRIBE_CLUSTER or version > NEWEST.get(api, version):
             self.unwelcome.add(api)
             raise OSError('not served')

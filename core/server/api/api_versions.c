@@ -10,6 +10,8 @@
 #include "core/protocol/gen/api_versions_response.h"
 #include "core/protocol/gen/errors.h"
 #include "core/server/api/api.h"
+#include "core/server/broker/broker.h"
+#include "core/server/controller_client/forward.h"
 #include "core/server/request/login.h"
 #include "core/server/request/request_conn.h"
 #include "core/server/request/request_stats.h"
@@ -23,6 +25,7 @@
 static void list_apis(struct request *rq, struct kp_api_versions_response *out, bool only_self,
                       bool extensions)
 {
+    const struct forwarder *fw = rq->listener->broker ? rq->listener->broker->forwarder : NULL;
     out->api_keys = arena_alloc(&rq->arena, REQUEST_APIS_MAX * sizeof *out->api_keys);
     for (int slot = 0; slot < (extensions ? KP_API_SLOTS : KP_API_COUNT); slot++) {
         const struct request_api *api = &request_table[slot];
@@ -34,7 +37,7 @@ static void list_apis(struct request *rq, struct kp_api_versions_response *out, 
         kp_api_versions_response_api_version_init(v);
         v->api_key = api->schema->key;
         v->min_version = api->schema->min_version;
-        v->max_version = api->schema->max_stable;
+        v->max_version = forwarder_advertised_version(fw, api->schema);
         if (v->api_key == KP_API_PRODUCE) {
             v->min_version = 0; // not served, but old librdkafka decides its features by it (KAFKA-18659)
         }

@@ -683,6 +683,12 @@ bool controller_channel_is_kafka(const struct controller_channel *ch)
     return ch->state == CH_READY && ch->kafka_version >= 0;
 }
 
+int16_t controller_channel_max_version(const struct controller_channel *ch, int16_t api)
+{
+    MUST(api >= 0 && api < KP_API_COUNT);
+    return (int16_t)(ch->state == CH_READY ? ch->line.versions[api].max : -1);
+}
+
 void controller_channel_close(struct controller_channel *ch)
 {
     MUST(ch->magic == CHANNEL_MAGIC && !ch->closing);

@@ -108,6 +108,9 @@ uint32_t controller_channel_connection(const struct controller_channel *ch);
 node_id controller_channel_active(const struct controller_channel *ch);
 // Whether the channel is connected to the active controller, and that is Apache Kafka.
 bool controller_channel_is_kafka(const struct controller_channel *ch);
+// The highest version of one of Kafka's APIs that the connected controller serves; -1 without the API or a
+// connection.
+int16_t controller_channel_max_version(const struct controller_channel *ch, int16_t api);
 // Calls `answer` of all that is queued with ERR_CANCELED, closes the connection. What is sent afterwards is
 // answered ERR_CANCELED at once, inside the call.
 void controller_channel_close(struct controller_channel *ch);

@@ -25,11 +25,12 @@
 #include "core/server/request/request_conn.h"
 
 struct forwarder {
-    struct node_loop *loop;        // of the channel
-    struct controller_channel *ch; // to the active controller
-    struct image_applier *applier; // answers wait for it
-    uint32_t timeout_ms;           // request.timeout.ms
-    uint32_t request_bytes_max;    // longest frame that a controller takes
+    struct node_loop *loop;                     // of the channel
+    struct controller_channel *ch;              // to the active controller
+    struct image_applier *applier;              // answers wait for it
+    uint32_t timeout_ms;                        // request.timeout.ms
+    uint32_t request_bytes_max;                 // longest frame that a controller takes
+    _Atomic int16_t max_versions[KP_API_COUNT]; // of the controller that was last found; -1: not known
 };
 
 struct forwarded {
@@ -61,12 +62,28 @@ struct forwarder *forwarder_create(struct node_loop *loop, struct controller_cha
     fw->applier = applier;
     fw->timeout_ms = timeout_ms;
     fw->request_bytes_max = request_bytes_max;
+    for (int api = 0; api < KP_API_COUNT; api++)
+        atomic_init(&fw->max_versions[api], -1);
     return fw;
 }
 
 void forwarder_free(struct forwarder *fw)
 {
     mem_free(fw);
+}
+
+void forwarder_learn_versions(struct forwarder *fw, const struct controller_channel *found)
+{
+    for (int api = 0; api < KP_API_COUNT; api++)
+        atomic_store(&fw->max_versions[api], controller_channel_max_version(found, (int16_t)api));
+}
+
+int16_t forwarder_advertised_version(const struct forwarder *fw, const struct kp_api_info *api)
+{
+    if (!fw || !api->forwarded || api->key >= KP_API_COUNT)
+        return api->max_stable;
+    int16_t theirs = atomic_load(&fw->max_versions[api->key]);
+    return (int16_t)(theirs >= api->min_version && theirs < api->max_stable ? theirs : api->max_stable);
 }
 
 // ---- back on the client's loop --------------------------------------------------------------------------

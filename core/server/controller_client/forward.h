@@ -20,6 +20,15 @@ struct forwarder *forwarder_create(struct node_loop *loop, struct controller_cha
                                    uint32_t request_bytes_max);
 void forwarder_free(struct forwarder *fw); // after its channel was closed and what was queued has come back
 
+// A request travels unchanged, so an older controller refuses a version that only the broker has. The client
+// would then send that version again until its timeout. A broker therefore advertises a forwarded API only up
+// to the version of the active controller, as Kafka's brokers do.
+//
+// The first function runs on the broker loop when `found` has reached that controller. The second runs on any
+// thread; `fw` may be NULL.
+void forwarder_learn_versions(struct forwarder *fw, const struct controller_channel *found);
+int16_t forwarder_advertised_version(const struct forwarder *fw, const struct kp_api_info *api);
+
 // `on_broker` of every API that is forwarded: the request goes as it came.
 void forward_handler(struct request *rq);
 void forward_decoded(struct request *rq);                     // the same after REQUEST_DECODE

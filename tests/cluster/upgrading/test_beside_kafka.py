@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 import kraft
+import messages
 import quorum
 import replicated
 import wire
@@ -56,6 +57,25 @@ def test_a_combined_nodes_broker_follows_kafka_until_its_voter_has_a_leader(clus
             brokers.create_topic('after', [[1]])
             assert [brokers.produce(topic, wire.batch()) for topic in ('before', 'after')] == [1, 0]
     assert not logged(node, 'fenced this broker')
+
+
+def test_a_broker_advertises_no_forwarded_version_that_its_controller_lacks(cluster):
+    def versions():
+        rows = json.loads(kraft.admin(broker.address, 'apis', '--output', 'json').stdout)
+        newest = {row['api']: row['max_version'] for row in rows}
+        return [newest[api] for api in ('AlterPartitionReassignments', 'DescribeQuorum', 'UpdateFeatures', 'Fetch')]
+    own = [messages.apis()[api]['max_stable'] for api in ('AlterPartitionReassignments', 'DescribeQuorum', 'UpdateFeatures', 'Fetch')]
+    (controller,), (broker,) = quorum.build(cluster, 1, 1, static=True)
+    front, = kraft.free_ports(1)
+    broker.extra = broker.extra | {'controller.quorum.voters': voters_at([front])}
+    broker.write_config()
+    with Disguise(front, controller.controller_port) as disguise:
+        kraft.start_all([controller, broker])
+        kraft.admin(broker.address, 'features', 'set', '--release-version', '4.3', '--dry-run', '--timeout', '10')
+        assert versions() == [0, 1, 1, own[-1]]  # the broker serves Fetch itself
+        assert not disguise.unwelcome
+        disguise.take_off()
+        kraft.wait_for('the versions of the new controller', lambda: versions() == own)
 
 
 def start_pair(cluster, extra=None):
