@@ -8,18 +8,13 @@
 
 #define SLOW_FLOOR_MS 50 // a shorter wait is never slow
 #define SLOW_FACTOR 4    // nor is one of fewer times the usual one
-// A record may just miss a fetch, and after a rest TCP needs seven round trips to open its window for 1 MB.
+// After a rest, TCP needs seven round trips to open its window for 1 MB, and the acknowledgement one more.
 #define SLOW_ROUND_TRIPS 8
-// A follower has one fetch in flight, so under load its waits grow with its distance.
-#define SLOW_NEAR_MS 2
-#define SLOW_DISTANCE_FACTOR_MAX 16
 
 // The shortest slow wait for a broker whose round trip is `distance_ms`.
 static inline int64_t slow_wait_ms(int64_t usual_ms, int32_t distance_ms)
 {
-    int64_t factor = 1 + (distance_ms / SLOW_NEAR_MS);
-    int64_t ms =
-        SLOW_FACTOR * usual_ms * (factor < SLOW_DISTANCE_FACTOR_MAX ? factor : SLOW_DISTANCE_FACTOR_MAX);
+    int64_t ms = SLOW_FACTOR * usual_ms;
     return ((int64_t)SLOW_ROUND_TRIPS * distance_ms) + (ms > SLOW_FLOOR_MS ? ms : SLOW_FLOOR_MS);
 }
 

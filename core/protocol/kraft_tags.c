@@ -202,6 +202,94 @@ struct kp_reach kp_tag_get_reach(const struct kp_unknown_tags *tags)
                              .clean_offset = (log_offset)bytes_load_be64(value.data + 16)};
 }
 
+// KP_TAG_PIPELINE in a request. A shorter value counts as absent, and later releases may append fields.
+//   0  uint64  serial
+//   8  uint64  sent_at
+//   16 int64   read_bytes
+//   24 uint32  depth
+//   28 uint32  interval_us
+//   32 uint32  window_bytes
+#define PIPELINE_REQUEST_BYTES 36
+
+void kp_tag_add_pipeline_request(struct kp_unknown_tags *tags, const struct kp_pipeline_request *r,
+                                 struct arena *arena)
+{
+    uint8_t *value = add_value(tags, KP_TAG_PIPELINE, PIPELINE_REQUEST_BYTES, arena);
+    bytes_store_be64(value, r->serial);
+    bytes_store_be64(value + 8, r->sent_at);
+    bytes_store_be64(value + 16, (uint64_t)r->read_bytes);
+    bytes_store_be32(value + 24, r->depth);
+    bytes_store_be32(value + 28, r->interval_us);
+    bytes_store_be32(value + 32, r->window_bytes);
+}
+
+bool kp_tag_get_pipeline_request(const struct kp_unknown_tags *tags, struct kp_pipeline_request *out)
+{
+    struct slice value = kp_tag_get(tags, KP_TAG_PIPELINE);
+    if (value.len < PIPELINE_REQUEST_BYTES)
+        return false;
+    *out = (struct kp_pipeline_request){.serial = bytes_load_be64(value.data),
+                                        .sent_at = bytes_load_be64(value.data + 8),
+                                        .read_bytes = (int64_t)bytes_load_be64(value.data + 16),
+                                        .depth = bytes_load_be32(value.data + 24),
+                                        .interval_us = bytes_load_be32(value.data + 28),
+                                        .window_bytes = bytes_load_be32(value.data + 32)};
+    return true;
+}
+
+// KP_TAG_PIPELINE in a response, with the same rules.
+//   0  uint64  serial
+//   8  uint64  sent_at
+//   16 uint64  held_us
+//   24 int64   sent_bytes
+//   32 int64   unread_bytes
+#define PIPELINE_RESPONSE_BYTES 40
+
+void kp_tag_add_pipeline_response(struct kp_unknown_tags *tags, const struct kp_pipeline_response *r,
+                                  struct arena *arena)
+{
+    uint8_t *value = add_value(tags, KP_TAG_PIPELINE, PIPELINE_RESPONSE_BYTES, arena);
+    bytes_store_be64(value, r->serial);
+    bytes_store_be64(value + 8, r->sent_at);
+    bytes_store_be64(value + 16, r->held_us);
+    bytes_store_be64(value + 24, (uint64_t)r->sent_bytes);
+    bytes_store_be64(value + 32, (uint64_t)r->unread_bytes);
+}
+
+bool kp_tag_get_pipeline_response(const struct kp_unknown_tags *tags, struct kp_pipeline_response *out)
+{
+    struct slice value = kp_tag_get(tags, KP_TAG_PIPELINE);
+    if (value.len < PIPELINE_RESPONSE_BYTES)
+        return false;
+    *out = (struct kp_pipeline_response){.serial = bytes_load_be64(value.data),
+                                         .sent_at = bytes_load_be64(value.data + 8),
+                                         .held_us = bytes_load_be64(value.data + 16),
+                                         .sent_bytes = (int64_t)bytes_load_be64(value.data + 24),
+                                         .unread_bytes = (int64_t)bytes_load_be64(value.data + 32)};
+    return true;
+}
+
+// KP_TAG_SPAN. A shorter value counts as absent.
+//   0  int64  from
+//   8  int64  to
+#define SPAN_BYTES 16
+
+void kp_tag_add_span(struct kp_unknown_tags *tags, struct kp_span span, struct arena *arena)
+{
+    uint8_t *value = add_value(tags, KP_TAG_SPAN, SPAN_BYTES, arena);
+    bytes_store_be64(value, (uint64_t)span.from);
+    bytes_store_be64(value + 8, (uint64_t)span.to);
+}
+
+struct kp_span kp_tag_get_span(const struct kp_unknown_tags *tags)
+{
+    struct slice value = kp_tag_get(tags, KP_TAG_SPAN);
+    if (value.len < SPAN_BYTES)
+        return (struct kp_span){-1, -1};
+    return (struct kp_span){(log_offset)bytes_load_be64(value.data),
+                            (log_offset)bytes_load_be64(value.data + 8)};
+}
+
 // KP_TAG_EPOCH_LIMIT.
 //   0  int64  offset
 void kp_tag_add_epoch_limit(struct kp_unknown_tags *tags, log_offset limit, struct arena *arena)

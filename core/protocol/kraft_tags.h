@@ -168,6 +168,43 @@ struct kp_reach kp_tag_get_reach(const struct kp_unknown_tags *tags);
 void kp_tag_add_epoch_limit(struct kp_unknown_tags *tags, log_offset limit, struct arena *arena);
 log_offset kp_tag_get_epoch_limit(const struct kp_unknown_tags *tags); // 0 if it is absent
 
+// Request of a follower, and the response to it: core/replica/fetch_pipeline.h. A leader that sends no such
+// response gets one fetch at a time. The readers return false, and store nothing, if the tag is absent.
+#define KP_TAG_PIPELINE 10140
+struct kp_pipeline_request {
+    uint64_t serial;       // counts the fetcher's fetches
+    mono_us sent_at;       // by the follower's clock
+    int64_t read_bytes;    // `sent_bytes` of the last response that it has read
+    uint32_t depth;        // fetches that may wait at the leader
+    uint32_t interval_us;  // between responses, in the mean
+    uint32_t window_bytes; // no records are sent while so many are unread
+};
+struct kp_pipeline_response {
+    uint64_t serial;      // of the newest fetch that the leader has taken in
+    mono_us sent_at;      // of that fetch
+    mono_us held_us;      // since it arrived
+    int64_t sent_bytes;   // of records so far, with this response
+    int64_t unread_bytes; // of those, as far as the leader knows
+};
+void kp_tag_add_pipeline_request(struct kp_unknown_tags *tags, const struct kp_pipeline_request *r,
+                                 struct arena *arena);
+bool kp_tag_get_pipeline_request(const struct kp_unknown_tags *tags, struct kp_pipeline_request *out);
+void kp_tag_add_pipeline_response(struct kp_unknown_tags *tags, const struct kp_pipeline_response *r,
+                                  struct arena *arena);
+bool kp_tag_get_pipeline_response(const struct kp_unknown_tags *tags, struct kp_pipeline_response *out);
+
+// Request with a depth above one, per partition, a flag: the follower has taken all responses so far, so the
+// leader reads on from where they ended.
+#define KP_TAG_READ_ON 10140
+// The response to such a request, per partition. Both offsets are -1 if the tag is absent.
+#define KP_TAG_SPAN 10140
+struct kp_span {
+    log_offset from; // the log end of a follower to which the answer applies
+    log_offset to;   // where the leader reads on
+};
+void kp_tag_add_span(struct kp_unknown_tags *tags, struct kp_span span, struct arena *arena);
+struct kp_span kp_tag_get_span(const struct kp_unknown_tags *tags);
+
 // ---- AlterPartition request, per partition ----
 
 #define KP_TAG_REPEATED_PROPOSAL 10000

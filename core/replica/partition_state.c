@@ -234,6 +234,7 @@ static void rebuild_others(struct partition_state *s, bool new_epoch)
                                        .epoch = -1,
                                        .registered_epoch = -1,
                                        .log_end = -1,
+                                       .sent_end = -1,
                                        .log_start = -1,
                                        .count.end = -1,
                                        .leader_end_at_fetch = -1};
@@ -463,8 +464,17 @@ static bool has_backlog(const struct partition_state *s, const struct replica_pr
     return offset >= backlog_end(s) || (recent && offset >= o->backlog_at_fetch && !s->hand_over.stopping);
 }
 
+// A follower with several fetches in flight is always a round trip behind. If each fetch were judged by the
+// log end at the one before, it would never count as caught up under load. So a log end that has been sent
+// whole stays the measure until the follower reports it. One that was not sent whole is replaced, as in
+// Kafka.
+static bool measure_is_on_its_way(const struct replica_progress *o)
+{
+    return o->log_end < o->leader_end_at_fetch && o->leader_end_at_fetch <= o->sent_end;
+}
+
 bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epoch epoch, log_offset offset,
-                             log_offset follower_log_start, time_ms now)
+                             log_offset sent_end, log_offset follower_log_start, time_ms now)
 {
     struct replica_progress *o = find_other(s, id);
     if (s->role != REPLICA_LEADER || o == NULL || offset > s->log_end || (epoch >= 0 && epoch < o->epoch)) {
@@ -482,17 +492,21 @@ bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epo
         o->caught_up_ms = o->caught_up_ms > o->last_fetch_ms ? o->caught_up_ms : o->last_fetch_ms;
     }
     copy_timer_reached(&o->timer, offset, s->log_end, now);
-    o->count.copied += offset > o->log_end ? o->count.sent : 0;
-    o->refetches = offset == o->log_end && (o->refetches || o->count.sent > 0);
+    o->count.copied += sent_end > o->sent_end ? o->count.sent : 0;
+    bool was_sent = o->refetches || o->count.sent > 0 || o->sent_end > sent_end;
+    o->refetches = offset == o->log_end && offset == sent_end && was_sent;
     o->count.sent = 0;
     o->disk_full = o->disk_full && offset == o->log_end;
     o->lacks_backlog = !has_backlog(s, o, offset, now);
-    o->backlog_at_fetch = backlog_end(s);
     o->epoch = epoch;
     o->log_end = offset;
+    o->sent_end = sent_end;
     o->log_start = follower_log_start;
-    o->leader_end_at_fetch = s->log_end;
-    o->last_fetch_ms = now;
+    if (!measure_is_on_its_way(o)) {
+        o->backlog_at_fetch = backlog_end(s);
+        o->leader_end_at_fetch = s->log_end;
+        o->last_fetch_ms = now;
+    }
     return advance_high_watermark(s, now);
 }
 
@@ -511,6 +525,7 @@ bool partition_state_learned(struct partition_state *s, log_offset log_end, log_
 
 void partition_state_truncated(struct partition_state *s, log_offset log_end)
 {
+    s->cuts++;
     s->log_end = log_end;
     if (s->epoch_start > log_end) { // of a leader whose log was damaged
         s->epoch_start = log_end;
@@ -528,7 +543,7 @@ static void forget_followers(struct partition_state *s, time_ms now)
 {
     s->epoch_start = s->role == REPLICA_LEADER ? s->log_end : -1;
     for (int32_t i = 0; i < s->others_count; i++) {
-        s->others[i].log_end = -1;
+        s->others[i].log_end = s->others[i].sent_end = -1;
         s->others[i].caught_up_ms = 0;
         forget_that_it_kept_up(&s->others[i]);
     }

@@ -30,7 +30,7 @@ enum replica_role {
 // For core/server/replication/backlog_meter.h.
 struct copy_count {
     int64_t sent;   // in answer to its last fetch
-    int64_t copied; // since the last reading: what was sent, once the next fetch has shown that it arrived
+    int64_t copied; // since the last reading: what was sent, once a later fetch has gone on behind it
     int64_t lacked; // of the log at the last reading
     log_offset end; // its log end then; -1 unknown
 };
@@ -47,10 +47,11 @@ struct replica_progress {
     broker_epoch registered_epoch;  // broker epoch in the newest image; -1 unknown
     log_offset log_end;             // offset of its last fetch; -1 unknown
     log_offset log_start;           // log start in its last fetch; -1 unknown
-    log_offset leader_end_at_fetch; // our log end when it last fetched
+    log_offset sent_end;            // of the records that were on their way to it then, or else `log_end`
+    log_offset leader_end_at_fetch; // our log end at the last fetch whose answer it can have reported on
     log_offset backlog_at_fetch;    // where our backlog ended then
-    time_ms last_fetch_ms;          // when it last fetched; 0 never in this epoch
-    time_ms caught_up_ms; // last time it had all that was there at its fetch before; 0 never in this epoch
+    time_ms last_fetch_ms;          // the time of that fetch; 0 none in this epoch
+    time_ms caught_up_ms; // last time it had all that was there at such a fetch; 0 never in this epoch
     struct follower_standing standing;      // by the failure detector
     enum isr_removal_reason removal_reason; // why this leader has removed it from the ISR, or proposes to
     time_ms removed_at;                     // when this leader proposed the removal
@@ -89,6 +90,7 @@ struct partition_state {
     int32_t others_count;
     int32_t min_isr;                   // min.insync.replicas of the topic
     int32_t uncounted;                 // replicas that do not count towards it (core/metadata/min_isr.h)
+    uint32_t cuts;                     // how often the log was truncated or replaced; it may wrap
     struct ack_lease lease;            // for acks=1
     struct leader_hand_over hand_over; // a planned change of leader
     struct copy_timer sync_timer;      // of our own disk, if the high watermark waits for it
@@ -171,9 +173,10 @@ bool partition_state_appended(struct partition_state *s, log_offset log_end,
                               time_ms now); // we wrote up to log_end
 bool partition_state_set_min_isr(struct partition_state *s, int32_t min_isr,
                                  time_ms now); // topic config changed
-// Records a follower's fetch at `offset` without divergence: the follower has all records below.
+// Records a follower's fetch at `offset` without divergence: the follower has all records below. Those
+// from there to `sent_end` are on their way to it (fetch_pipeline.h), and do not count as copied.
 bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epoch epoch, log_offset offset,
-                             log_offset follower_log_start, time_ms now);
+                             log_offset sent_end, log_offset follower_log_start, time_ms now);
 
 // As follower: what the leader's answer says. The high watermark stays within our log. A new leader's can lag
 // behind what was committed, and repairs go by ours, so it falls only with `may_fall`, as in Kafka.

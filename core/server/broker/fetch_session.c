@@ -102,6 +102,7 @@ void fetch_item_bind(struct fetch_item *item, struct partition *p)
         partition_unref(item->partition);
     }
     item->partition = p != NULL ? partition_ref(p) : NULL;
+    item->cursor = FETCH_CURSOR_NONE;
 }
 
 static int64_t item_bytes(const struct fetch_item *item)
@@ -222,6 +223,11 @@ void fetch_session_set_reader(struct fetch_session *s, broker_id replica, broker
     }
 }
 
+static bool starts_anew(const struct fetch_item *item, const struct kp_fetch_request_fetch_partition *p)
+{
+    return item->cursor.offset >= 0 && !kp_tag_has(&p->unknown_tags, KP_TAG_READ_ON);
+}
+
 static void put_item(struct fetch_session *s, const struct kp_fetch_request_fetch_topic *t,
                      const struct kp_fetch_request_fetch_partition *p)
 {
@@ -241,11 +247,13 @@ static void put_item(struct fetch_session *s, const struct kp_fetch_request_fetc
         item->index = p->partition;
         item->sent_high_watermark = item->sent_log_start = -1;
         item->slot = -1;
+        item->cursor = FETCH_CURSOR_NONE;
         item->watch.set = &s->watches;
         s->bytes += item_bytes(item);
         free_item(s, hmap_put(&s->by_key, slice_of(item->key, key_len), item));
-    } else if (item->current_epoch != p->current_leader_epoch) {
-        item->sent_high_watermark = item->sent_log_start = -1; // it may have dropped the last response
+    } else if (item->current_epoch != p->current_leader_epoch || starts_anew(item, p)) {
+        item->sent_high_watermark = item->sent_log_start = -1; // it may have dropped the last responses
+        item->cursor = FETCH_CURSOR_NONE;
     }
     make_pending(s, item);
     item->known_high_watermark = p->high_watermark;
@@ -435,6 +443,45 @@ void fetch_session_close(struct fetch_sessions *c, int32_t id)
     free_session(unused);
 }
 
+static int32_t epoch_after(int32_t epoch)
+{
+    return epoch == INT32_MAX ? 1 : epoch + 1;
+}
+
+// False: it has no memory and is closed, so the client starts over with a full fetch.
+static bool update_in_slot(struct fetch_sessions *c, struct fetch_session *s,
+                           const struct kp_fetch_request *in, mono_us now)
+{
+    update(s, in);
+    if (charge(c, s, now)) {
+        return true;
+    }
+    fetch_session_close(c, s->id);
+    return false;
+}
+
+int16_t fetch_session_continue(struct fetch_sessions *c, struct fetch_session *s,
+                               const struct kp_fetch_request *in, mono_us now)
+{
+    int16_t error = KE_NONE;
+    struct session_shard *shard = shard_of(c, s->id);
+    mutex_lock(&shard->lock);
+    MUST(s->in_use);
+    if (s->closed) {
+        error = KE_FETCH_SESSION_ID_NOT_FOUND;
+    } else if (s->epoch != in->session_epoch) {
+        error = KE_INVALID_FETCH_SESSION_EPOCH;
+    } else {
+        s->epoch = epoch_after(s->epoch);
+        s->size = hmap_count(&s->by_key);
+    }
+    mutex_unlock(&shard->lock);
+    if (error == KE_NONE && !update_in_slot(c, s, in, now)) {
+        error = KE_FETCH_SESSION_ID_NOT_FOUND;
+    }
+    return error;
+}
+
 static int16_t resume(struct fetch_sessions *c, const struct kp_fetch_request *in, bool by_id, mono_us now,
                       struct fetch_session **out)
 {
@@ -449,7 +496,7 @@ static int16_t resume(struct fetch_sessions *c, const struct kp_fetch_request *i
     } else if (s->by_id != by_id) {
         error = KE_FETCH_SESSION_TOPIC_ID_ERROR;
     } else {
-        s->epoch = s->epoch == INT32_MAX ? 1 : s->epoch + 1;
+        s->epoch = epoch_after(s->epoch);
         s->in_use = true;
     }
     mutex_unlock(&shard->lock);
@@ -457,9 +504,7 @@ static int16_t resume(struct fetch_sessions *c, const struct kp_fetch_request *i
     if (error != KE_NONE) {
         return error;
     }
-    update(s, in);
-    if (!charge(c, s, now)) { // the client starts over with a full fetch
-        fetch_session_close(c, s->id);
+    if (!update_in_slot(c, s, in, now)) {
         fetch_session_end(c, s, now);
         return KE_FETCH_SESSION_ID_NOT_FOUND;
     }
@@ -489,6 +534,8 @@ int16_t fetch_session_begin(struct fetch_sessions *c, const struct kp_fetch_requ
                                 .replica_epoch = -1};
     hmap_init_for_peers(&s->by_key, HMAP_SLICE);
     list_init(&s->pending);
+    list_init(&s->queue.queued);
+    list_init(&s->queue.arrived);
     watch_set_init(&s->watches);
     update(s, in);
     if (in->session_epoch == FETCH_SESSION_FIRST_EPOCH && !was_just_refused(c, s, now) && charge(c, s, now)) {

@@ -9,8 +9,9 @@
 // Sessions in slots are charged to the memory budget. At its limit, larger sessions that are not in use give
 // way. Followers' sessions never give way to consumers', and may exceed the limit by half.
 //
-// The cache is used from any thread. A session is used by one fetch at a time (`in_use`). An incremental
-// fetch locks only the shard of the loop that made its session.
+// The cache is used from any thread. A session is used by one connection at a time (`in_use`), and by one
+// fetch unless it is a distant follower's (api/data/fetch_queue.c). An incremental fetch locks only the shard
+// of the loop that made its session.
 #ifndef KRAFT_SERVER_FETCH_SESSION_H
 #define KRAFT_SERVER_FETCH_SESSION_H
 
@@ -20,6 +21,7 @@
 #include "core/base/types.h"
 #include "core/base/uuid.h"
 #include "core/protocol/gen/fetch_request.h"
+#include "core/replica/fetch_pipeline.h"
 #include "core/server/partition/watch.h"
 
 #define FETCH_SESSION_FINAL_EPOCH (-1)           // closes a session, or asks for none
@@ -36,6 +38,7 @@ struct fetch_item {
     struct slice topic;              // before version 13; else null; lies in `key`
     partition_id index;              // which partition
     log_offset offset;               // fetch offset
+    struct fetch_cursor cursor;      // of a follower with several fetches in flight
     int32_t max_bytes;               // partition_max_bytes
     leader_epoch current_epoch;      // -1 no check
     leader_epoch last_epoch;         // last fetched epoch; -1 no check
@@ -45,6 +48,14 @@ struct fetch_item {
     log_offset sent_log_start;       // the same
     size_t key_len;                  // bytes of `key`
     uint8_t key[];                   // topic id or name, then the index: key in the session's map
+};
+
+// The fetches that use a session.
+struct fetch_queue {
+    struct fetch_op *served; // the oldest
+    struct list queued;      // later ones that the session has taken in
+    uint32_t queued_count;   // of them
+    struct list arrived;     // and those that it has yet to take in
 };
 
 struct fetch_session {
@@ -66,6 +77,9 @@ struct fetch_session {
     struct hmap by_key;         // every fetch_item, by topic and index
     struct list pending;        // items that the next fetch reads even if their partition did not change
     struct watch_set watches;   // reports changes of the others
+
+    struct pipeline_leader pipeline; // of a Kraft follower
+    struct fetch_queue queue;        // while it is in use
 };
 
 // Points the item at another replica (NULL: none), of which it takes a reference.
@@ -85,6 +99,10 @@ void fetch_sessions_destroy(struct fetch_sessions *c); // NULL allowed
 int16_t fetch_session_begin(struct fetch_sessions *c, const struct kp_fetch_request *in, int16_t version,
                             bool privileged, mono_us now, uint64_t random, struct fetch_session **out,
                             bool *incremental);
+// Brings a session up to date for a further fetch of the connection that is using it. Errors:
+// FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH; the session stays in use.
+int16_t fetch_session_continue(struct fetch_sessions *c, struct fetch_session *s,
+                               const struct kp_fetch_request *in, mono_us now);
 // Removes a session from the cache. One that is in use lives until its fetch ends.
 void fetch_session_close(struct fetch_sessions *c, int32_t id);
 // The fetch is over. A session that is in no slot is freed.

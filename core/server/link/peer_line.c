@@ -78,7 +78,7 @@ int32_t peer_line_send(struct peer_line *l, int16_t api, int16_t version, struct
     MUST(version <= kp_api_max_sent(api)); // raise `sent` in the API's schema first
     struct rope frame;
     rope_init(&frame);
-    l->correlation = l->correlation == INT32_MAX ? 1 : l->correlation + 1;
+    l->correlation = peer_line_correlation_after(l->correlation);
     l->api = api;
     l->version = version;
     outbound_request_frame(&frame, api, version, l->correlation, l->opts.client_id, body);

@@ -87,6 +87,10 @@ void peer_line_call(struct peer_line *l, int16_t api, int16_t version, const voi
 // For pipelined requests, and responses that outlive the callback.
 // Sends `body` (emptied) at the end of the turn and returns the request's correlation id.
 int32_t peer_line_send(struct peer_line *l, int16_t api, int16_t version, struct rope *body);
+static inline int32_t peer_line_correlation_after(int32_t correlation)
+{
+    return correlation == INT32_MAX ? 1 : correlation + 1;
+}
 // The line is lost with ERR_TIMEOUT unless a response arrives within `ms`. Any response stops the timer.
 void peer_line_expect(struct peer_line *l, uint32_t ms);
 

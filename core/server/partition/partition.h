@@ -144,6 +144,7 @@ struct partition_read_args {
     broker_id replica;                    // its id; this and the next two fields are for a follower only
     broker_epoch replica_epoch;           // its broker epoch; -1 unknown
     log_offset replica_log_start;         // its log start
+    struct fetch_cursor *cursor;          // a follower's records are read there; NULL: at `offset`
     const struct plog_verified *verified; // from partition_read_ahead; may be NULL or zero
     struct partition_watch *watch;        // armed for changes after this read; NULL none
     uint8_t wakes_on;                     // enum watch_event bits for `watch`

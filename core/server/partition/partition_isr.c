@@ -2,6 +2,7 @@
 // Expands and shrinks a leader's ISR.
 #include "core/server/partition/partition_isr.h"
 
+#include "core/replica/fetch_pipeline.h"
 #include "core/metadata/demotion.h"
 #include "core/metadata/image.h"
 #include "core/server/partition/partition_priv.h"
@@ -120,8 +121,9 @@ int16_t partition_fetched_by_locked(struct partition *p, const struct partition_
     bool has_suspect = has_suspect_follower(s);
     if (has_suspect)
         update_standings(p);
-    if (partition_state_fetched(s, args->replica, args->replica_epoch, args->offset, args->replica_log_start,
-                                now))
+    log_offset sent_end = args->cursor != NULL ? args->cursor->offset : args->offset;
+    if (partition_state_fetched(s, args->replica, args->replica_epoch, args->offset, sent_end,
+                                args->replica_log_start, now))
         partition_high_watermark_moved_locked(p, 0, wl);
     if (args->offset < s->high_watermark) // its backlog is measured even if nobody writes
         partition_usage_time_copies_locked(p);

@@ -4,6 +4,7 @@
 #include "core/base/prefetch.h"
 #include "core/record/batch.h"
 #include "core/replica/divergence.h"
+#include "core/replica/fetch_pipeline.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/request/error_map.h"
@@ -111,9 +112,13 @@ static void refuse_for(struct partition *p, const struct partition_read_args *ar
 }
 
 // Whether a reader keeps asking for the same records, which it may have found damaged although they never
-// left memory. Several consumers, or a wait for fetch.min.bytes, also read an offset more than once.
+// left memory. Several consumers, or a wait for fetch.min.bytes, also read an offset more than once. A
+// follower has not asked for the records at a cursor, and those reads must not hide the repeated ones.
 static bool is_stuck(struct partition *p, const struct partition_read_args *args, time_ms now)
 {
+    if (args->cursor != NULL) {
+        return false;
+    }
     struct repeated_read *r = &p->damage.reads[0];
     for (int32_t i = 0; args->reader == READER_FOLLOWER && i < p->state.others_count; i++) {
         if (p->state.others[i].id == args->replica) {
@@ -300,6 +305,33 @@ static void read_catch_up(struct partition *p, const struct partition_read_args 
     }
 }
 
+// Reads at `args->offset`. A cursor is set only if that lies beyond the follower's position.
+static void read_records(struct partition *p, const struct partition_read_args *args, time_ms now,
+                         struct partition_read *out)
+{
+    if (args->offset >= out->bound) {
+        log_tail_note_reader(&p->tail, 0);
+        out->at_end = true;
+    } else if (is_catch_up(p, args, now)) {
+        read_catch_up(p, args, now, out);
+    } else if (args->reader != READER_FOLLOWER && args->offset < partition_local_start_locked(p)) {
+        read_from_store(p, *args, now, out);
+    } else {
+        read_bytes(p, args, now, out);
+    }
+}
+
+static void read_at_cursor(struct partition *p, struct partition_read_args args, time_ms now,
+                           struct partition_read *out)
+{
+    if (args.cursor->offset > args.offset) {
+        args.offset = args.cursor->offset;
+    } else {
+        args.cursor = NULL;
+    }
+    read_records(p, &args, now, out);
+}
+
 static unsigned work_of(const struct partition_read_args *args)
 {
     unsigned leads = args->any_replica ? 0 : WORK_LEAD;
@@ -369,6 +401,9 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
     } else {
         out->bound = args->committed ? out->last_stable : out->high_watermark;
     }
+    if (args->cursor != NULL) {
+        fetch_cursor_seek(args->cursor, &p->state, args->offset);
+    }
     // An offset below the start wins over divergence, but that over one above the end: a log that has more
     // than ours is told where to cut.
     if (args->offset < p->state.log_start) {
@@ -384,15 +419,10 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
     } else {
         out->high_watermark = p->state.high_watermark;
         out->last_stable = follower ? plog_last_stable(p->log, out->high_watermark) : out->last_stable;
-        if (args->offset >= out->bound) {
-            log_tail_note_reader(&p->tail, 0);
-            out->at_end = true;
-        } else if (is_catch_up(p, args, now)) {
-            read_catch_up(p, args, now, out);
-        } else if (!follower && args->offset < partition_local_start_locked(p)) {
-            read_from_store(p, *args, now, out);
+        if (args->cursor != NULL) {
+            read_at_cursor(p, *args, now, out);
         } else {
-            read_bytes(p, args, now, out);
+            read_records(p, args, now, out);
         }
     }
     if (follower && out->range.len > 0) {

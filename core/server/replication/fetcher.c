@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A replica fetcher's connection: dialing, the one request in flight, and backoff.
+// A replica fetcher's connection: dialing, the requests in flight, and backoff.
 #include "core/server/replication/fetcher.h"
 
 #include <stdio.h>
@@ -55,14 +55,16 @@ void fetcher__back_off(struct fetcher *f, const char *reason)
 
 void fetcher__send(struct fetcher *f, int16_t api, int16_t version, struct rope *body)
 {
-    MUST(!f->pending.active);
-    f->pending.active = true;
+    MUST(f->pending.count == 0 || (api == KP_API_FETCH && f->pending.depth > 1 && !f->pending.interrupted));
     f->pending.outdated = f->pending.interrupted = false;
     f->pending.sent = node_now(f->loop);
     f->pending.api = api;
     f->pending.version = version;
-    f->pending.correlation = peer_line_send(&f->line, api, version, body);
-    peer_line_expect(&f->line, response_timeout_ms(f));
+    int32_t correlation = peer_line_send(&f->line, api, version, body);
+    if (f->pending.count++ == 0) {
+        f->pending.correlation = correlation;
+        peer_line_expect(&f->line, response_timeout_ms(f));
+    }
     arena_reset(&f->arena);
 }
 
@@ -76,19 +78,91 @@ static void interrupt_long_poll(struct fetcher *f)
     f->pending.interrupted = true;
 }
 
+static bool asks_for_offsets(const struct fetcher *f)
+{
+    return fetcher__has(f, FOLLOWED_ASKING_END) || fetcher__has(f, FOLLOWED_ASKING_START) ||
+           fetcher__has(f, FOLLOWED_ASKING_UNEXPIRED);
+}
+
+// A throttle grants its bytes to one fetch at a time.
+static bool forbids_pipeline(const struct fetcher *f)
+{
+    return f->session_epoch == 0 || !list_is_empty(&f->throttled) || fetcher__has(f, FOLLOWED_THROTTLED) ||
+           node_timer_running(&f->catch_up.rest);
+}
+
+static bool needs_idle_line(const struct fetcher *f)
+{
+    return asks_for_offsets(f) || fetcher__has(f, FOLLOWED_CROSSING) ||
+           (f->owner->has_surplus && fetcher__has(f, FOLLOWED_FETCHING));
+}
+
+static struct kp_pipeline_request plan_fetches(struct fetcher *f)
+{
+    struct kp_pipeline_request plan = pipeline_follower_request(&f->pipeline, node_now(f->loop));
+    int32_t window = PIPELINE_WINDOW_BYTES_MAX;
+    if (f->kind == FETCHER_CATCH_UP) {
+        fetcher__plan_catch_up(f);
+        window = fetcher__catch_up_window(f);
+    }
+    if (window < 0 || forbids_pipeline(f) || (f->pending.count == 0 && needs_idle_line(f)))
+        plan.depth = 1;
+    else if ((uint32_t)window < plan.window_bytes)
+        plan.window_bytes = (uint32_t)window;
+    return plan;
+}
+
+static bool lacks_fetches(const struct fetcher *f)
+{
+    return fetcher__is_pipelined(f) && f->pending.count < f->pending.depth && !needs_idle_line(f) &&
+           (fetcher__has(f, FOLLOWED_FETCHING) || fetcher__has(f, FOLLOWED_SYNCING));
+}
+
+static void send_fetches(struct fetcher *f)
+{
+    struct kp_pipeline_request plan = plan_fetches(f);
+    if (f->pending.count > 0 && plan.depth == 1) {
+        interrupt_long_poll(f);
+        return;
+    }
+    do
+        fetcher__send_fetch(f, plan);
+    while (lacks_fetches(f));
+}
+
+// A position goes out at once even if the pipeline is full, and the leader then answers its oldest fetch. So
+// does a partition's removal: the fetches that wait would go on reporting its last position. Both go before
+// an interruption, after which nothing can be reported for a round trip.
+static void advance_pipeline(struct fetcher *f)
+{
+    if (f->pending.interrupted)
+        return;
+    bool has_news = f->pending.outdated || !list_is_empty(&f->changed);
+    if (lacks_fetches(f) || (has_news && f->pending.count < 2 * f->pending.depth))
+        send_fetches(f);
+    if (!f->pending.interrupted && (forbids_pipeline(f) || needs_idle_line(f)))
+        interrupt_long_poll(f);
+}
+
 void fetcher_advance(struct fetcher *f)
 {
+    if (!fetcher__is_pipelined(f))
+        fetcher__end_syncing(f);
     fetcher__start_flushes(f);
+    if (fetcher__is_pipelined(f)) {
+        advance_pipeline(f);
+        return;
+    }
+    bool is_idle = f->pending.count == 0;
     // A fetch in flight could still report an older position to the leader.
-    if (!f->pending.active && fetcher__has(f, FOLLOWED_CROSSING)) {
+    if (is_idle && fetcher__has(f, FOLLOWED_CROSSING)) {
         fetcher__cross(f);
         fetcher_advance_set(f->set);
         return;
     }
-    if (f->line.state == PEER_LINE_READY && !f->pending.active)
+    if (f->line.state == PEER_LINE_READY && is_idle)
         fetcher__apply_throttle(f);
-    bool asks = fetcher__has(f, FOLLOWED_ASKING_END) || fetcher__has(f, FOLLOWED_ASKING_START) ||
-                fetcher__has(f, FOLLOWED_ASKING_UNEXPIRED);
+    bool asks = asks_for_offsets(f);
     bool forgets = fetcher__has(f, FOLLOWED_CROSSING) || (f->count == 0 && fetcher__has(f, FOLLOWED_REMOVED));
     if (node_timer_running(&f->backoff) || (!asks && !forgets && !fetcher__has(f, FOLLOWED_FETCHING)))
         return;
@@ -99,11 +173,11 @@ void fetcher_advance(struct fetcher *f)
                              "with another security protocol");
     else if (f->line.state != PEER_LINE_READY || node_timer_running(&f->disk_wait))
         return;
-    else if (!f->pending.active && asks)
+    else if (is_idle && asks)
         fetcher__send_list_offsets(f);
-    else if (!f->pending.active && !node_timer_running(&f->catch_up.rest))
-        fetcher__send_fetch(f);
-    else if (f->pending.active && f->pending.outdated && !f->pending.interrupted)
+    else if (is_idle && !node_timer_running(&f->catch_up.rest))
+        send_fetches(f);
+    else if (!is_idle && f->pending.outdated && !f->pending.interrupted)
         interrupt_long_poll(f);
 }
 
@@ -128,9 +202,10 @@ static void disk_wait_cb(struct node_timer *t)
 static void disconnect(struct fetcher *f)
 {
     peer_line_close(&f->line);
-    f->pending.active = false;
+    f->pending.count = 0;
     f->session_epoch = 0;
     f->round_trip = 0;
+    f->pipeline = (struct pipeline_follower){0};
     while (fetcher__has(f, FOLLOWED_REMOVED))
         followed__free(LIST_ENTRY(list_first(&f->in_state[FOLLOWED_REMOVED]), struct followed, link));
 }
@@ -143,15 +218,16 @@ static void line_ready(struct peer_line *l)
 static int line_answer(struct peer_line *l, int32_t correlation, struct slice frame)
 {
     struct fetcher *f = LIST_ENTRY(l, struct fetcher, line);
-    if (!f->pending.active)
+    if (f->pending.count == 0)
         return 0;
     if (correlation != f->pending.correlation) { // the response to an interruption
         peer_line_expect(l, response_timeout_ms(f));
         return 0;
     }
-    mono_us took = node_now(f->loop) - f->pending.sent + 1;
-    if (f->round_trip == 0 || took < f->round_trip)
-        f->round_trip = took;
+    f->response.took = node_now(f->loop) - f->pending.sent;
+    f->response.wait_us = (mono_us)f->pending.wait_ms * 1000;
+    if (!fetcher__is_pipelined(f) && (f->round_trip == 0 || f->response.took < f->round_trip))
+        f->round_trip = f->response.took + 1;
     mono_us began = node_clock(f->broker->node);
     struct slice body;
     struct kp_reader reader;
@@ -162,7 +238,9 @@ static int line_answer(struct peer_line *l, int32_t correlation, struct slice fr
                                              : fetcher__read_list_offsets(f, &reader);
     arena_reset(&f->arena);
     if (err == 0) {
-        f->pending.active = false;
+        f->pending.correlation = peer_line_correlation_after(correlation);
+        if (--f->pending.count > 0)
+            peer_line_expect(l, response_timeout_ms(f));
         f->owner->answered(f->owner, f, node_clock(f->broker->node) - began);
         fetcher_advance(f);
     }

@@ -2,11 +2,16 @@
 // A replica fetcher: one connection and one fetch session to one leader. Shared by fetcher*.c and
 // replica_fetchers.c.
 //
-// It lives on a data loop, has one request in flight, and writes fetched batches straight from the receive
-// buffer. Only FETCHING partitions are in the session, so one that waits never delays the others:
+// It lives on a data loop, and writes fetched batches straight from the receive buffer. It has one request in
+// flight, or a pipeline of fetches if the leader is distant (core/replica/fetch_pipeline.h). Whatever needs
+// the connection or the session for itself interrupts the fetches, and waits for their responses.
+//
+// Only FETCHING and SYNCING partitions are in the session, so one that waits never delays the others:
 //
 //   FETCHING --error, full, congested or hung disk--> DELAYED --timer--> FETCHING
 //   FETCHING --load, create files, truncate, flush--> ON_DISK --done--> FETCHING
+//   FETCHING --flush, in a pipeline--> SYNCING --all is synced--> FETCHING
+//   SYNCING --the pipeline ends--> ON_DISK                            SYNCING --else--> as from FETCHING
 //   FETCHING --new, far behind or moved to tiered storage--> ON_DISK --restarted or failed--> FETCHING
 //   FETCHING --throttle used up--> THROTTLED --timer--> FETCHING
 //   FETCHING --offset out of range--> ASKING_END --> ASKING_START --> ON_DISK or DELAYED
@@ -21,6 +26,8 @@
 #define KRAFT_SERVER_FETCHER_H
 
 #include "core/base/hmap.h"
+#include "core/replica/divergence.h"
+#include "core/replica/fetch_pipeline.h"
 #include "core/server/link/partition_key.h"
 #include "core/server/link/peer_line.h"
 #include "core/server/broker/broker.h"
@@ -28,7 +35,7 @@
 
 enum fetcher_kind {
     FETCHER_PLAIN,    // for the replicas that acknowledgements may wait for
-    FETCHER_SYNCED,   // the same with flush.messages=1; it syncs a response before it fetches again
+    FETCHER_SYNCED,   // the same with flush.messages=1; it syncs a response before it reports it
     FETCHER_CATCH_UP, // for those outside the ISR and behind the high watermark, in small responses
     FETCHER_BULK,     // for topics that would make the responses of the first two slow
     FETCHER_KINDS
@@ -37,6 +44,7 @@ enum fetcher_kind {
 enum followed_state {
     FOLLOWED_STOPPED,
     FOLLOWED_FETCHING,
+    FOLLOWED_SYNCING, // it goes on appending, but reports only what it has synced
     FOLLOWED_DELAYED,
     FOLLOWED_THROTTLED,
     FOLLOWED_ON_DISK,
@@ -74,13 +82,14 @@ struct append_sample {
     mono_us took;
 };
 
-// Of a FETCHER_CATCH_UP. The first six describe its last fetch.
+// Of a FETCHER_CATCH_UP. The first seven describe its last fetch.
 struct catch_up {
     enum follower_need need;           // the greatest of its partitions
     int32_t bytes_max;                 // of the response
     int32_t partition_bytes_max;       // of each partition in it
     int64_t expected_bytes;            // that its partitions could give
     bool holds;                        // its partitions have several ranks
+    bool is_limited;                   // a partition lacks more than a response may have of it
     bool is_turn_of_held;              // it also asked for some that are not due
     bool was_refused;                  // the last response had none of the records that were expected
     unsigned fetches;                  // so far
@@ -96,7 +105,8 @@ struct catch_up {
 
 struct fetcher_owner {
     struct catch_up_signals *signals; // of the broker
-    // A response has been read in `work_us`, and no request is in flight. It may call followed_leave.
+    bool has_surplus;                 // it wants to take partitions away, for which a pipeline must end
+    // A response has been read in `work_us`. If no request is in flight, it may call followed_leave.
     void (*answered)(struct fetcher_owner *owner, struct fetcher *f, mono_us work_us);
 };
 
@@ -105,12 +115,15 @@ struct followed {
     struct partition_key key;       // which
     struct fetcher *fetcher;        // whose
     struct partition *partition;    // one reference; NULL when REMOVED
-    struct follower_position at;    // what the next fetch says
+    struct follower_position at;    // what the next fetch says, unless it is SYNCING
+    struct epoch_end synced;        // what it says then
+    log_offset sent_end;            // where the leader reads on; -1: the next fetch has it start anew at `at`
+    uint64_t first_serial;          // of the fetch that last did so; earlier responses do not apply
     struct follower_source source;  // where the log was copied from
     struct list_node link;          // in the fetcher's list for its state
     struct list_node change_link;   // in `changed`
     struct node_timer timer;        // ends DELAYED
-    struct disk_task *task;         // while ON_DISK
+    struct disk_task *task;         // while ON_DISK or SYNCING
     struct disk_task *saving;       // saves the log start while fetching goes on; or NULL
     struct list_node throttle_link; // in `throttled`
     log_offset saved_start;         // the log start that a crash would keep, which fetches report
@@ -126,7 +139,6 @@ struct followed {
     uint8_t failures;               // in a row, in this epoch; saturates
     bool accepted;                  // the leader has answered without an error in this epoch
     bool asked;                     // the ListOffsets in flight names it, in its current state
-    bool moved;                     // since the last fetch was sent, so the response does not apply to it
     bool disk_full;                 // the next fetch tells the leader that the last records found no room
     bool in_session;                // the leader's session holds it
 };
@@ -159,16 +171,24 @@ struct fetcher {
     struct node_timer disk_wait;           // limits that wait
     int32_t session_id;                    // 0 none
     int32_t session_epoch;                 // of the next fetch; 0 asks for a new session
+    uint64_t serial;                       // of the last fetch
     struct {
-        bool active;                // a request is in flight
-        bool outdated;              // a partition became ready since it was sent
-        bool interrupted;           // the leader was asked to answer it now
-        int16_t api, version;       // of the request
-        int32_t correlation;        // of the request
-        mono_us sent;               // when
+        unsigned count;             // of requests in flight
+        unsigned depth;             // as the last of them says; above 1 they are a pipeline
+        bool outdated;              // the leader should hear something that the last one did not say
+        bool interrupted;           // the leader was asked to answer them now
+        bool begins_session;        // it is a full fetch
+        int16_t api, version;       // of the requests
+        int32_t correlation;        // of the oldest; the others follow it
+        mono_us sent;               // the last one
         int32_t wait_ms;            // Fetch: for which the leader may wait for records
         enum followed_state asking; // ListOffsets: the state of the partitions it names
     } pending;
+    struct {
+        mono_us took;    // since its request. In a pipeline: since the leader could have sent it
+        mono_us wait_us; // of that, how long the leader may have waited for records
+    } response;          // the one that is being read
+    struct pipeline_follower pipeline;
     mono_us round_trip;         // the shortest on this connection; 0 none yet
     bool was_slow;              // the last response was large and late
     bool probes;                // the next fetch waits little, to show whether a catch-up delays it
@@ -206,7 +226,10 @@ void fetcher__find_misplaced(struct fetcher *f); // makes FETCHING partitions of
 void fetcher__cross(struct fetcher *f); // hands the CROSSING partitions to the fetchers of their kinds
 struct followed *fetcher__find(struct fetcher *f, struct uuid topic_id, partition_id index); // NULL: none
 void followed__act(struct followed *e, const struct follower_action *a, struct errmsg *why);
-void followed__resume(struct followed *e);       // fetches from where the log ends now
+void followed__resume(struct followed *e); // fetches from where the log ends now
+// A flush while SYNCING has made the log durable up to `at`.
+void followed__synced(struct followed *e, const struct follower_position *at);
+void fetcher__end_syncing(struct fetcher *f);    // no pipeline is in flight
 void fetcher__mark_behind(struct fetcher *f);    // after a timeout
 void followed__report_start(struct followed *e); // has the next fetch name its saved log start
 void followed__retry(struct followed *e, const char *reason);
@@ -235,14 +258,15 @@ struct kp_fetch_response;
 bool fetcher__review_bulk(struct fetcher *f, const struct kp_fetch_response *r);
 
 // fetcher_catch_up.c
-void fetcher__plan_catch_up(struct fetcher *f);                        // before each fetch of that kind
+void fetcher__plan_catch_up(struct fetcher *f);            // before the fetches of that kind
+int32_t fetcher__catch_up_window(const struct fetcher *f); // by that plan; -1: one fetch at a time
 void fetcher__review_catch_up(struct fetcher *f, size_t record_bytes); // before any response's partitions
 void fetcher__review_appends(struct fetcher *f, size_t record_bytes, mono_us took); // and after them
 bool fetcher__response_is_stale(const struct fetcher *f); // the one that is being read
 void followed__note_need(struct followed *e);             // ends a rest if it has a greater one
 
 // fetcher_session.c and fetcher_offsets.c: the two requests. The readers return 0 or ERR_MALFORMED.
-void fetcher__send_fetch(struct fetcher *f);
+void fetcher__send_fetch(struct fetcher *f, struct kp_pipeline_request pipeline);
 int fetcher__read_fetch(struct fetcher *f, struct kp_reader *body);
 void fetcher__send_list_offsets(struct fetcher *f);
 int fetcher__read_list_offsets(struct fetcher *f, struct kp_reader *body);
@@ -250,6 +274,22 @@ int fetcher__read_list_offsets(struct fetcher *f, struct kp_reader *body);
 static inline bool fetcher__has(const struct fetcher *f, enum followed_state state)
 {
     return !list_is_empty(&f->in_state[state]);
+}
+
+static inline bool fetcher__is_pipelined(const struct fetcher *f)
+{
+    return f->pending.count > 0 && f->pending.depth > 1;
+}
+
+static inline bool followed__is_fetched(const struct followed *e)
+{
+    return e->state == FOLLOWED_FETCHING || e->state == FOLLOWED_SYNCING;
+}
+
+// Whether it has appended all that the leader has sent it so far, and nothing else.
+static inline bool followed__reads_on(const struct followed *e)
+{
+    return e->sent_end == e->at.log_end;
 }
 
 #endif

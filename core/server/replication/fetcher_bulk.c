@@ -47,7 +47,7 @@ bool fetcher__review_bulk(struct fetcher *f, const struct kp_fetch_response *r)
     bool was_slow = f->was_slow;
     f->was_slow = false;
     if (f->kind == FETCHER_CATCH_UP || f->stock_leader ||
-        node_now(f->loop) - f->pending.sent < SLOW_US + 2 * fetcher__round_trip_of_set(f))
+        f->response.took < SLOW_US + 2 * fetcher__round_trip_of_set(f))
         return false;
     struct hmap sums;
     hmap_init(&sums, HMAP_UUID);

@@ -7,8 +7,8 @@
 //
 // A broker's fetchers share its link, and tell each other through `struct catch_up_signals`:
 // - One that copies for a lesser need than another rests for most of the time.
-// - While fetches of in-sync partitions come late, responses shrink. A catch-up has one response under way,
-//   so its size is all that an in-sync partition can find in front of it.
+// - While fetches of in-sync partitions come late, responses shrink. A catch-up has no more under way than
+//   one response may hold, so that size is all that an in-sync partition can find in front of it.
 //
 // Nothing starves: held partitions get every TURNS-th response, and sizes and rests have limits.
 #include "core/server/replication/fetcher.h"
@@ -191,6 +191,7 @@ void fetcher__plan_catch_up(struct fetcher *f)
     // A short response is no such sign, since every response ends with a segment.
     c->is_turn_of_held = !is_first && (++c->fetches % TURNS == 0 || c->was_refused);
     c->expected_bytes = 0;
+    c->is_limited = false;
     int64_t turn_room = c->is_turn_of_held ? c->bytes_max : 0;
     struct list had_turn;
     list_init(&had_turn);
@@ -203,6 +204,7 @@ void fetcher__plan_catch_up(struct fetcher *f)
         if (e->held)
             continue;
         c->expected_bytes += bytes;
+        c->is_limited |= bytes_behind(e) > bytes;
         if (is_later) {
             turn_room -= bytes;
             list_remove(node);
@@ -210,6 +212,17 @@ void fetcher__plan_catch_up(struct fetcher *f)
         }
     }
     list_splice_tail(&f->in_state[FOLLOWED_FETCHING], &had_turn);
+}
+
+// A few partitions cannot fill a response, since each has its own limit. Then further responses may use the
+// rest. The pipeline lasts until they have caught up, or a busy one would fall back each time that it ends.
+int32_t fetcher__catch_up_window(const struct fetcher *f)
+{
+    const struct catch_up *c = &f->catch_up;
+    bool begins = c->is_limited && 2 * c->expected_bytes <= c->bytes_max;
+    if (c->holds || !(begins || fetcher__is_pipelined(f)))
+        return -1;
+    return c->expected_bytes < c->bytes_max ? c->bytes_max - (int32_t)c->expected_bytes : 0;
 }
 
 // ---- rests ----
@@ -298,9 +311,7 @@ void followed__note_need(struct followed *e)
 // at the high watermark after each one, while they grow to megabytes that hold up its other partitions.
 bool fetcher__response_is_stale(const struct fetcher *f)
 {
-    mono_us allowed =
-        (mono_us)f->pending.wait_ms * 1000 + 2 * fetcher__round_trip_of_set(f) + RESPONSE_US_MAX;
-    return node_now(f->loop) > f->pending.sent + allowed;
+    return f->response.took > f->response.wait_us + 2 * fetcher__round_trip_of_set(f) + RESPONSE_US_MAX;
 }
 
 // The time of a long poll says nothing about the link. So while the broker catches up, a response with
@@ -310,8 +321,7 @@ static void review_in_sync(struct fetcher *f, mono_us took, size_t bytes)
     mono_us now = node_now(f->loop), busy = busy_until(f, NEEDS);
     bool catches_up = busy > 0 && now < busy + WATCH_US;
     f->probes = catches_up && bytes > 0;
-    if (!catches_up ||
-        took < (mono_us)f->pending.wait_ms * 1000 + 2 * fetcher__round_trip_of_set(f) + LATE_US)
+    if (!catches_up || took < f->response.wait_us + 2 * fetcher__round_trip_of_set(f) + LATE_US)
         return;
     mono_us until = atomic_load(&f->owner->signals->yields_until);
     mono_us latest = now + (mono_us)(HALVINGS_MAX + 1) * HALVING_US;
@@ -321,7 +331,7 @@ static void review_in_sync(struct fetcher *f, mono_us took, size_t bytes)
 
 void fetcher__review_catch_up(struct fetcher *f, size_t record_bytes)
 {
-    mono_us took = node_now(f->loop) - f->pending.sent;
+    mono_us took = f->response.took;
     if (f->kind == FETCHER_CATCH_UP)
         review_catch_up(f, took, record_bytes);
     else

@@ -85,6 +85,8 @@ static void task_finish(struct disk_task *t)
         disown(t);
         if (t->failure.text[0])
             followed__retry(e, t->failure.text);
+        else if (e->state == FOLLOWED_SYNCING)
+            followed__synced(e, &t->at);
         else
             followed__resume(e);
         fetcher_advance(e->fetcher);
@@ -181,7 +183,7 @@ static void checkpoint_done(struct node_job *j)
         if (!t->failure.text[0])
             e->saved_start = t->at.log_start;
     }
-    if (e && e->state == FOLLOWED_FETCHING) { // from any other state it resumes later
+    if (e && followed__is_fetched(e)) { // from any other state it resumes later
         if (t->failure.text[0])
             followed__retry(e, t->failure.text);
         else
@@ -220,17 +222,20 @@ static void flush_done(struct waiter *w)
 }
 
 // A fetch that did not wait would have to drop the partition from the session, and be interrupted for it.
-// That is cheap beside the sync of a large write, during which the other partitions should be copied.
+// That is cheap beside the sync of a large write, during which the other partitions should be copied. A
+// pipeline waits for no sync.
 void followed__want_flush(struct followed *e)
 {
     struct disk_task *t = e->task = task_new(e, 0);
+    t->at = e->at;
     t->waiter = (struct waiter){.home = &e->fetcher->home->data->woken, .wake = flush_done};
     t->flush = (struct partition_ack){.waiter = &t->waiter,
                                       .partition = t->partition,
                                       .last_offset = e->at.log_end - 1,
                                       .epoch = e->at.epoch};
     list_add_tail(&e->fetcher->flushes_due, &t->due_link);
-    if (e->fetcher->kind == FETCHER_SYNCED && !e->got_much && !list_is_linked(&t->awaited_link))
+    if (e->fetcher->kind == FETCHER_SYNCED && e->state == FOLLOWED_ON_DISK && !e->got_much &&
+        !list_is_linked(&t->awaited_link))
         await(t, SYNC_WAIT_MS);
 }
 

@@ -67,7 +67,8 @@ static void mark_changed(struct followed *e)
         list_add_tail(&e->fetcher->changed, &e->change_link);
 }
 
-// Also from FETCHING to FETCHING, when the position has moved.
+// Also from FETCHING to FETCHING, when the position has moved. Only a partition that has appended what it was
+// sent, and stays in the session, can use the responses that are on their way.
 static void enter(struct followed *e, enum followed_state state)
 {
     struct fetcher *f = e->fetcher;
@@ -76,12 +77,18 @@ static void enter(struct followed *e, enum followed_state state)
     e->asked = false;
     list_remove(&e->link);
     list_add_tail(&f->in_state[state], &e->link);
-    e->moved = true;
-    mark_changed(e);
+    if (!followed__is_fetched(e) || !followed__reads_on(e)) {
+        e->sent_end = -1;
+        e->first_serial = f->serial + 1;
+    }
+    if (state == FOLLOWED_FETCHING)
+        e->synced = (struct epoch_end){e->at.last_epoch, e->at.log_end};
+    if (state != FOLLOWED_SYNCING)
+        mark_changed(e);
     if (state == FOLLOWED_FETCHING || state == FOLLOWED_ASKING_START || state == FOLLOWED_CROSSING)
         f->pending.outdated = true;
     list_remove(&e->throttle_link);
-    if (state == FOLLOWED_FETCHING && is_throttled(e))
+    if (followed__is_fetched(e) && is_throttled(e))
         list_add_tail(&f->throttled, &e->throttle_link);
     if (state == FOLLOWED_FETCHING)
         followed__note_need(e);
@@ -132,33 +139,46 @@ static void resync_from_tier(struct followed *e)
     followed__start_tier_resync(e);
 }
 
+static void start_flush(struct followed *e, enum followed_state state)
+{
+    enter(e, state);
+    followed__want_flush(e);
+}
+
 static bool needs_tier_resync(const struct followed *e)
 {
     return e->at.restart == REMOTE_RESTART_REQUIRED ||
            (e->at.restart == REMOTE_RESTART_PREFERRED && node_now(e->fetcher->loop) >= e->tier_resync_after);
 }
 
+// Without a pipeline, the next fetch would bring the same records again if it named an earlier position. So
+// there a partition leaves the session while it flushes. In a pipeline that would drop all that is on its
+// way.
 static void proceed(struct followed *e, enum follow_result result, const struct errmsg *why)
 {
-    if (result == FOLLOW_READY && e->at.start_unchecked) {
+    bool syncs = result == FOLLOW_UNFLUSHED && followed__reads_on(e);
+    bool is_ready = result == FOLLOW_READY || syncs;
+    if (is_ready && e->at.start_unchecked) {
         enter(e, FOLLOWED_ASKING_START); // a fetch could make it join the ISR
-    } else if (result == FOLLOW_READY && followed__avoids_hung_dir(e)) {
+    } else if (is_ready && followed__avoids_hung_dir(e)) {
         delay(e, HUNG_PAUSE_MS);
-    } else if (result == FOLLOW_READY && needs_tier_resync(e)) {
+    } else if (is_ready && needs_tier_resync(e)) {
         resync_from_tier(e);
-    } else if (result == FOLLOW_READY && is_misplaced(e)) {
+    } else if (is_ready && is_misplaced(e)) {
         enter(e, FOLLOWED_CROSSING);
-    } else if (result == FOLLOW_READY && write_behind_congestion(e->partition, catches_up(e)) > 0) {
+    } else if (is_ready && write_behind_congestion(e->partition, catches_up(e)) > 0) {
         delay(e, WRITE_BEHIND_RETRY_MS);
-    } else if (result == FOLLOW_READY) {
+    } else if (is_ready) {
         if (e->at.log_start > e->saved_start) // the fetch that reports it acknowledges DeleteRecords
             followed__save_start(e);
         else
             e->saved_start = e->at.log_start;
-        enter(e, FOLLOWED_FETCHING);
+        if (!syncs)
+            enter(e, FOLLOWED_FETCHING);
+        else if (e->task == NULL) // else the end of that flush begins the next
+            start_flush(e, FOLLOWED_SYNCING);
     } else if (result == FOLLOW_UNFLUSHED) {
-        enter(e, FOLLOWED_ON_DISK);
-        followed__want_flush(e);
+        start_flush(e, FOLLOWED_ON_DISK);
     } else if (result == FOLLOW_FAILED) {
         followed__retry(e, why->text);
     } else {
@@ -166,10 +186,29 @@ static void proceed(struct followed *e, enum follow_result result, const struct 
     }
 }
 
-void followed__resume(struct followed *e)
+static void go_on(struct followed *e)
 {
     struct errmsg why = {""};
     proceed(e, partition_follow_position(e->partition, &e->at, &why), &why);
+}
+
+void followed__resume(struct followed *e)
+{
+    e->sent_end = -1;
+    go_on(e);
+}
+
+void followed__synced(struct followed *e, const struct follower_position *at)
+{
+    e->synced = (struct epoch_end){at->last_epoch, at->log_end};
+    mark_changed(e);
+    go_on(e);
+}
+
+void fetcher__end_syncing(struct fetcher *f)
+{
+    while (fetcher__has(f, FOLLOWED_SYNCING))
+        followed__resume(LIST_ENTRY(list_first(&f->in_state[FOLLOWED_SYNCING]), struct followed, link));
 }
 
 // A response that is too large for the link never arrives, so no partition learns that it is behind, and the
@@ -179,6 +218,7 @@ void fetcher__mark_behind(struct fetcher *f)
     struct list fetching;
     list_init(&fetching);
     list_splice_tail(&fetching, &f->in_state[FOLLOWED_FETCHING]);
+    list_splice_tail(&fetching, &f->in_state[FOLLOWED_SYNCING]);
     while (!list_is_empty(&fetching)) {
         struct followed *e = LIST_ENTRY(list_first(&fetching), struct followed, link);
         e->behind = true;
@@ -349,7 +389,7 @@ static void refuse_records(struct followed *e, const struct follower_action *a, 
     offsets.records.len = 0;
     change_log(e, &offsets, why);
     e->failures = failures;
-    if (e->state == FOLLOWED_FETCHING)
+    if (followed__is_fetched(e))
         retry(e, reason, true);
 }
 
@@ -439,8 +479,11 @@ static struct followed *find_or_add(struct fetcher *f, const struct partition *p
     struct followed *e = fetcher__find(f, p->topic_id, p->index);
     if (!e) {
         e = mem_alloc(sizeof *e);
-        *e = (struct followed){
-            .key = {p->topic_id, p->index}, .fetcher = f, .saved_start = INT64_MAX, .timer.fire = delay_cb};
+        *e = (struct followed){.key = {p->topic_id, p->index},
+                               .fetcher = f,
+                               .sent_end = -1,
+                               .saved_start = INT64_MAX,
+                               .timer.fire = delay_cb};
         (void)hmap_put(&f->partitions, partition_key_bytes(&e->key), e);
     }
     return e;
@@ -458,7 +501,7 @@ struct fetcher *fetcher_of_set(struct fetcher *f, const struct partition_key *ke
 
 struct followed_luggage followed_leave(struct followed *e)
 {
-    MUST(!e->fetcher->pending.active);
+    MUST(e->fetcher->pending.count == 0);
     struct followed_luggage luggage = {.partition = partition_ref(e->partition),
                                        .at = e->at,
                                        .source = e->source,

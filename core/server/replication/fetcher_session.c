@@ -21,10 +21,11 @@ struct fetch_builder {
     int32_t *next_forgotten;                                 // unused room
     struct kp_full_partition *full; // those that the disk had no room for; NULL until there is one
     size_t full_count;              // of them
+    bool is_pipelined;              // the leader may read on from its cursors
     bool with_high_watermark;       // consumers read here, so the leader should report a new one at once
 };
 
-static void add_partition(struct fetch_builder *b, const struct followed *e)
+static void add_partition(struct fetch_builder *b, struct followed *e)
 {
     struct kp_fetch_request *r = &b->request;
     if (r->topics_count == 0 || !uuid_equal(r->topics[r->topics_count - 1].topic_id, e->key.topic_id)) {
@@ -38,8 +39,14 @@ static void add_partition(struct fetch_builder *b, const struct followed *e)
     *p = b->defaults;
     p->partition = e->key.index;
     p->current_leader_epoch = e->at.epoch;
-    p->fetch_offset = e->at.log_end;
-    p->last_fetched_epoch = e->at.last_epoch;
+    p->fetch_offset = e->state == FOLLOWED_SYNCING ? e->synced.offset : e->at.log_end;
+    p->last_fetched_epoch = e->state == FOLLOWED_SYNCING ? e->synced.epoch : e->at.last_epoch;
+    if (b->is_pipelined && followed__reads_on(e)) {
+        kp_tag_add_flag(&p->unknown_tags, KP_TAG_READ_ON, &e->fetcher->arena);
+    } else {
+        e->sent_end = b->is_pipelined ? e->at.log_end : -1;
+        e->first_serial = e->fetcher->serial;
+    }
     p->log_start_offset = e->saved_start;
     p->partition_max_bytes = e->held ? FETCH_BYTES_HELD : followed__bytes_max(e);
     if (b->with_high_watermark)
@@ -96,14 +103,13 @@ static void add_changes(struct fetcher *f, struct fetch_builder *b)
     b->next_forgotten = arena_alloc(&f->arena, room * sizeof *b->next_forgotten);
     while (!list_is_empty(&f->changed)) {
         struct followed *e = LIST_ENTRY(list_pop(&f->changed), struct followed, change_link);
-        if (e->state == FOLLOWED_FETCHING && e->disk_full)
+        if (followed__is_fetched(e) && e->disk_full)
             report_full(b, e, room);
-        if (e->state == FOLLOWED_FETCHING)
+        if (followed__is_fetched(e))
             add_partition(b, e);
         else if (e->in_session && f->session_epoch > 0)
             forget_partition(b, e);
-        e->moved = false;
-        e->in_session = e->state == FOLLOWED_FETCHING;
+        e->in_session = followed__is_fetched(e);
         if (e->state == FOLLOWED_REMOVED)
             followed__free(e);
     }
@@ -144,22 +150,24 @@ static void add_clock(struct fetcher *f, struct kp_fetch_request *r)
     f->clock_due = now + CLOCK_EVERY_US;
 }
 
-void fetcher__send_fetch(struct fetcher *f)
+void fetcher__send_fetch(struct fetcher *f, struct kp_pipeline_request pipeline)
 {
     int16_t version = peer_line_version(&f->line, KP_API_FETCH, VERSION_MIN, KP_FETCH_REQUEST_MAX_VERSION);
     if (version < 0) {
         fetcher__back_off(f, "it does not serve Fetch with topic ids");
         return;
     }
-    struct fetch_builder b = {.with_high_watermark =
+    pipeline.serial = ++f->serial;
+    struct fetch_builder b = {.is_pipelined = pipeline.depth > 1,
+                              .with_high_watermark =
                                   version >= HIGH_WATERMARK_FROM && f->broker->settings.rack_aware_reads};
     kp_fetch_request_fetch_partition_init(&b.defaults);
-    if (f->kind == FETCHER_CATCH_UP)
-        fetcher__plan_catch_up(f);
     fill_header(f, &b.request, version);
     if (f->session_epoch == 0)
         mark_all_changed(f);
     add_changes(f, &b);
+    if (!f->stock_leader)
+        kp_tag_add_pipeline_request(&b.request.unknown_tags, &pipeline, &f->arena);
     if (b.full)
         kp_tag_add_full_partitions(&b.request.unknown_tags, b.full, b.full_count, &f->arena);
     add_clock(f, &b.request);
@@ -168,15 +176,16 @@ void fetcher__send_fetch(struct fetcher *f)
     int err = kp_fetch_request_encode(&b.request, &body, version);
     MUST(err == 0);
     f->pending.wait_ms = b.request.max_wait_ms;
+    f->pending.depth = pipeline.depth;
+    f->pending.begins_session = f->session_epoch == 0;
+    if (f->session_epoch > 0)
+        f->session_epoch = (f->session_epoch % INT32_MAX) + 1;
     fetcher__send(f, KP_API_FETCH, version, &body);
 }
 
-static void read_partition(struct fetcher *f, struct uuid topic_id,
-                           const struct kp_fetch_response_partition_data *p)
+static void act_on_answer(struct followed *e, const struct kp_fetch_response_partition_data *p)
 {
-    struct followed *e = fetcher__find(f, topic_id, p->partition_index);
-    if (!e || e->state != FOLLOWED_FETCHING || e->moved)
-        return;
+    struct fetcher *f = e->fetcher;
     e->accepted |= p->error_code == KE_NONE;
     struct follower_response response = {.error = p->error_code,
                                          .high_watermark = p->high_watermark,
@@ -201,6 +210,54 @@ static void read_partition(struct fetcher *f, struct uuid topic_id,
     followed__act(e, &action, &why);
 }
 
+// Offsets may have gaps, as in a compacted log, so the batches cannot show that an earlier answer is missing.
+// A follower that appended them behind one that it has dropped would lack records, and report them as copied.
+// So an answer in a pipeline counts only if it names this log's end. Anything but a whole append, such as a
+// refusal, makes the leader start anew. Returns whether the answer was used.
+static bool read_partition(struct fetcher *f, uint64_t serial, struct uuid topic_id,
+                           const struct kp_fetch_response_partition_data *p)
+{
+    struct followed *e = fetcher__find(f, topic_id, p->partition_index);
+    if (!e || !followed__is_fetched(e) || serial < e->first_serial)
+        return false;
+    if (!fetcher__is_pipelined(f)) {
+        e->sent_end = -1;
+        act_on_answer(e, p);
+        return true;
+    }
+    struct kp_span span = kp_tag_get_span(&p->unknown_tags);
+    bool applies = span.from == e->at.log_end;
+    e->sent_end = applies && p->error_code == KE_NONE ? span.to : -1;
+    if (applies)
+        act_on_answer(e, p);
+    if (followed__is_fetched(e) && !followed__reads_on(e))
+        followed__resume(e);
+    return applies;
+}
+
+// Returns the bytes of records that were dropped.
+static size_t read_partitions(struct fetcher *f, uint64_t serial, const struct kp_fetch_response *r)
+{
+    size_t dropped = 0;
+    for (const struct kp_fetch_response_fetchable_topic_response *t = r->responses;
+         t < r->responses + r->responses_count; t++)
+        for (int32_t i = 0; i < t->partitions_count; i++)
+            if (!read_partition(f, serial, t->topic_id, &t->partitions[i]))
+                dropped += t->partitions[i].records.bytes.len;
+    return dropped;
+}
+
+// All the later fetches of a pipeline are refused too, and count as one failure.
+static void read_refusal(struct fetcher *f, int16_t error)
+{
+    bool is_news = !fetcher__is_pipelined(f) || f->session_epoch > 0;
+    if (error == KE_FETCH_SESSION_ID_NOT_FOUND)
+        f->session_id = 0;
+    f->session_epoch = 0;
+    if (is_news)
+        fetcher__back_off(f, kafka_error_name(error));
+}
+
 static size_t record_bytes(const struct kp_fetch_response *r)
 {
     size_t bytes = 0;
@@ -217,24 +274,31 @@ int fetcher__read_fetch(struct fetcher *f, struct kp_reader *body)
     if (kp_fetch_response_decode(&response, body, f->pending.version) != 0)
         return ERR_MALFORMED;
     if (response.error_code != KE_NONE) {
-        if (response.error_code == KE_FETCH_SESSION_ID_NOT_FOUND)
-            f->session_id = 0;
-        f->session_epoch = 0;
-        fetcher__back_off(f, kafka_error_name(response.error_code));
+        read_refusal(f, response.error_code);
         return 0;
+    }
+    struct kp_pipeline_response pipeline = {.serial = f->serial};
+    bool can_pipeline = kp_tag_get_pipeline_response(&response.unknown_tags, &pipeline);
+    if (fetcher__is_pipelined(f) && !can_pipeline)
+        return ERR_MALFORMED;
+    if (fetcher__is_pipelined(f)) {
+        f->response.took = pipeline_transit_us(&pipeline, node_now(f->loop));
+        f->response.wait_us = 0;
     }
     f->failures = 0;
     f->was_empty = response.responses_count == 0;
     f->session_id = response.session_id;
-    f->session_epoch = response.session_id == 0 ? 0 : f->session_epoch % INT32_MAX + 1;
+    if (f->pending.begins_session || response.session_id == 0)
+        f->session_epoch = response.session_id == 0 ? 0 : 1;
     size_t bytes = record_bytes(&response);
+    f->pending.outdated |= bytes > 0; // the window opens only when the leader hears that they were read
     fetcher__review_catch_up(f, bytes);
     bool kinds_changed = fetcher__review_bulk(f, &response);
     mono_us began = node_clock(f->broker->node);
-    for (int32_t t = 0; t < response.responses_count; t++)
-        for (int32_t i = 0; i < response.responses[t].partitions_count; i++)
-            read_partition(f, response.responses[t].topic_id, &response.responses[t].partitions[i]);
+    size_t dropped = read_partitions(f, pipeline.serial, &response);
     fetcher__review_appends(f, bytes, node_clock(f->broker->node) - began);
+    if (can_pipeline)
+        pipeline_follower_answered(&f->pipeline, &pipeline, bytes, dropped, node_now(f->loop));
     if (kinds_changed)
         fetcher__find_misplaced(f);
     return 0;

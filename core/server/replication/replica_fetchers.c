@@ -53,7 +53,6 @@ struct lane {
     struct fetcher *set;
     mono_us reported_at, loop_busy_us; // at the last report
     mono_us work_us;                   // since
-    bool has_surplus;                  // as far as the last look at the routes has shown
 };
 
 struct replica_fetchers {
@@ -216,7 +215,8 @@ static void answered_cb(struct fetcher_owner *owner, struct fetcher *f, mono_us 
     struct replica_fetchers *all = lane->loop->all;
     lane->work_us += work_us;
     bool reports = node_now(f->loop) >= lane->reported_at + FETCHER_REPORT_US;
-    if (all->loops_count == 1 || (!reports && !lane->has_surplus))
+    bool can_give = f->pending.count == 0;
+    if (all->loops_count == 1 || !(reports || (owner->has_surplus && can_give)))
         return;
     mutex_lock(&all->lock);
     if (reports) {
@@ -227,9 +227,9 @@ static void answered_cb(struct fetcher_owner *owner, struct fetcher *f, mono_us 
         lane->loop_busy_us = busy_us;
         lane->work_us = 0;
     }
-    if (lane->loop->posted == 0 && !all->stopping)
+    if (can_give && lane->loop->posted == 0 && !all->stopping)
         hand_over_locked(lane, f);
-    lane->has_surplus = fetcher_routes_surplus(&all->routes, lane->id) > 0;
+    owner->has_surplus = fetcher_routes_surplus(&all->routes, lane->id) > 0;
     mutex_unlock(&all->lock);
 }
 
@@ -302,7 +302,7 @@ static void cut_cb(struct node_task *t)
     struct fetcher *f = lane ? fetcher_of_set(lane->set, &c->where.key) : NULL;
     struct followed *e = f ? fetcher__find(f, p->topic_id, p->index) : NULL;
     bool due = e && e->partition == p && e->at.epoch == c->where.epoch &&
-               (e->state == FOLLOWED_FETCHING || e->state == FOLLOWED_DELAYED ||
+               (followed__is_fetched(e) || e->state == FOLLOWED_DELAYED ||
                 e->state == FOLLOWED_ASKING_START || e->state == FOLLOWED_ASKING_UNEXPIRED);
     if (due && c->action.step == FOLLOWER_TRUNCATE) { // a full resync reports the loss by itself
         mutex_lock(&p->lock);

@@ -109,7 +109,7 @@ static void release(struct request *rq)
     rq->out = NULL;
     rq->throttle_ms = 0;
     rq->reply_bytes = 0;
-    rq->lent = false;
+    rq->lent = rq->shares_wait = false;
     rq->answered = rq->paused = rq->suspended = rq->close_after = rq->unsupported_version = false;
     rq->next = l->free;
     l->free = rq;
@@ -461,6 +461,11 @@ void request_from_peer(struct request *rq)
     }
 }
 
+const struct request *request_oldest(const struct request *rq)
+{
+    return rq->conn != NULL ? rq->conn->first : rq;
+}
+
 bool request_turn_is_over(const struct request *rq)
 {
     struct node_loop *loop = rq->loop->loop;
@@ -718,7 +723,8 @@ static int frame_cb(struct node_conn *conn, uint8_t *data, size_t len)
     if (c->close_after || c->broken) {
         return 0; // on its way out
     }
-    if (c->last != NULL && c->last->interrupt != NULL && !c->last->answered) {
+    if (c->last != NULL && c->last->interrupt != NULL && !c->last->answered &&
+        !(c->last->shares_wait && len >= 2 && bytes_load_be16(data) == (uint16_t)c->last->api_key)) {
         c->last->interrupt(c->last);
     }
     struct request *rq = take(c->loop);

@@ -202,6 +202,7 @@ struct request {
     void (*cancel)(struct request *rq); // the connection is gone; see above. Set by the handler, may be NULL
     // If the handler sets it, the connection is not paused, and it is called when the next request arrives.
     void (*interrupt)(struct request *rq);
+    bool shares_wait; // `interrupt` is not called for a request of the same API, whose handler sees to that
     struct request_times times;
 
     struct request_conn *conn; // connection; NULL once it is gone, and for embedded requests
@@ -273,6 +274,8 @@ static inline void request_reply(struct request *rq, const struct kp_message_typ
 
 // The request has been authorized as another node's: its connection is served first when memory is short.
 void request_from_peer(struct request *rq);
+// The oldest request of its connection that is not answered yet, which may be `rq` itself.
+const struct request *request_oldest(const struct request *rq);
 // For long work: whether the handler should go on in a later turn, by request_post.
 bool request_turn_is_over(const struct request *rq);
 // Another thread will allocate from the arena: charges it now, and not when the handler returns.

@@ -7,6 +7,9 @@
 //
 //   TRYING --enough--> answered          TRYING --too little--> PARKED --woken, timer--> TRYING
 //   TRYING --cold bytes--> READING --job done--> TRYING          any --connection gone--> ENDED or freed
+//   BEHIND --the fetch before it is answered--> TRYING           PARKED --another one arrives--> TRYING
+//
+// Only a distant follower's fetches wait behind each other (fetch_queue.c).
 //
 // Enough is min_bytes, or what the limits allow, or all that one segment has (an answer goes no further).
 //
@@ -46,7 +49,7 @@
     (sizeof(struct fetch_slot) + sizeof(struct kp_fetch_response_partition_data) +                           \
      sizeof(struct kp_fetch_response_fetchable_topic_response)) // what a partition takes, with its answer
 
-static void try_fetch(struct fetch_op *op, bool final);
+static void serve(struct fetch_op *op, bool final);
 
 static mono_us now_of(const struct fetch_op *op)
 {
@@ -77,9 +80,16 @@ static void report_fetch(const struct fetch_op *op)
     }
 }
 
+// More fetches wait than the follower has asked for, because it had something to report.
+static bool is_surplus(const struct fetch_op *op)
+{
+    return fetch_is_pipelined(op) && op->session->queue.queued_count >= op->session->pipeline.newest.depth;
+}
+
+// No fetch follows the answer to a surplus one.
 static void report_answer(const struct fetch_op *op)
 {
-    if (op->reader == READER_FOLLOWER && op->broker->detector != NULL &&
+    if (op->reader == READER_FOLLOWER && op->broker->detector != NULL && !is_surplus(op) &&
         report_is_due(op, &op->session->answer_report_due)) {
         failure_detector_await_fetch(op->broker->detector, op->replica, now_of(op));
     }
@@ -106,41 +116,52 @@ static void unpark(struct fetch_op *op)
     op->state = FETCH_TRYING;
 }
 
-// Gives everything back; the request is answered or abandoned by the caller afterwards.
-static void dispose(struct fetch_op *op)
+// The fetches behind it go on with the session. Returns the first of them, or NULL.
+static struct fetch_op *answer(struct fetch_op *op)
 {
-    fetch_slots_end(op, !request_gone(op->rq) && !op->withheld);
-    fetch_session_end(op->broker->sessions, op->session, now_of(op));
-    op->session = NULL;
+    struct fetch_sessions *sessions = op->broker->sessions;
+    struct fetch_session *session = op->session;
+    mono_us now = now_of(op);
+    report_answer(op);
+    fetch_reply(op);
+    fetch_slots_end(op, !op->withheld);
+    request_reply_end(op->rq, op->encode_error); // the response leaves at the end of the turn
+    struct fetch_op *next = fetch_queue_serve_next(session);
+    if (next == NULL) {
+        fetch_session_end(sessions, session, now);
+    }
+    return next;
 }
 
-// Answers, once nothing can touch the operation any more.
-static void end(struct fetch_op *op)
+// Answers, once nothing can touch the operation any more. Returns the fetch to serve next, or NULL.
+static struct fetch_op *end(struct fetch_op *op)
 {
     if (op->reading || atomic_load_explicit(&op->waiter.pushed, memory_order_acquire)) {
         op->state = FETCH_ENDED; // the job's end or `wake` is still to come and ends it
-        return;
+        return NULL;
     }
-    struct request *rq = op->rq;
-    if (request_gone(rq)) {
-        dispose(op);
-        request_abandon(rq);
-        return;
+    if (!request_gone(op->rq)) {
+        return answer(op);
     }
-    report_answer(op);
-    fetch_reply(op); // does not finish the request: the session is given back before
-    int err = op->encode_error;
-    dispose(op);
-    request_reply_end(rq, err);
+    fetch_slots_end(op, false);
+    fetch_session_end(op->broker->sessions, op->session, now_of(op));
+    request_abandon(op->rq);
+    return NULL;
 }
 
+// A connection cancels its oldest request first, so the session may be gone when those behind it follow.
 static void cancel(struct request *rq)
 {
     struct fetch_op *op = rq->state;
+    if (op->state == FETCH_BEHIND) {
+        request_abandon(rq);
+        return;
+    }
+    fetch_queue_clear(op->session);
     if (op->state == FETCH_PARKED) {
         unpark(op);
     }
-    end(op);
+    (void)end(op);
 }
 
 // ---- waiting --------------------------------------------------------------------------------------------
@@ -149,10 +170,10 @@ static void wake(struct waiter *w)
 {
     struct fetch_op *op = (struct fetch_op *)(void *)((char *)w - offsetof(struct fetch_op, waiter));
     if (op->state == FETCH_ENDED) {
-        end(op);
+        serve(end(op), false);
     } else if (op->state == FETCH_PARKED) {
         unpark(op);
-        try_fetch(op, false);
+        serve(op, false);
     }
 }
 
@@ -160,14 +181,15 @@ static void timer_fired(struct node_timer *t)
 {
     struct fetch_op *op = (struct fetch_op *)(void *)((char *)t - offsetof(struct fetch_op, timer));
     unpark(op);
-    try_fetch(op, true);
+    serve(op, true);
 }
 
-// A follower sends another request when it has more partitions to fetch and needs the session back.
+// A follower sends another request when it needs the session or the connection back.
 static void interrupt(struct request *rq)
 {
-    struct fetch_op *op = rq->state;
-    op->deadline = 0;
+    struct fetch_session *session = ((struct fetch_op *)rq->state)->session;
+    struct fetch_op *op = session->queue.served;
+    fetch_queue_end_waits(session);
     if (op->state == FETCH_PARKED) {
         timer_fired(&op->timer);
     }
@@ -179,7 +201,11 @@ static bool park(struct fetch_op *op, const struct fetch_tally *t)
     fetch_slots_release(op);
     fetch_slots_forget_verified(op);
     bool overtime = now_of(op) >= op->deadline; // for a download; any record ends it
-    if (!watch_set_park(&op->session->watches, &op->waiter, overtime ? 1 : op->min_bytes - t->counted)) {
+    int64_t missing = overtime ? 1 : op->min_bytes - t->counted;
+    if (t->held_back) { // further records change nothing; the timer or the follower's next fetch does
+        missing = INT64_MAX;
+    }
+    if (!watch_set_park(&op->session->watches, &op->waiter, missing)) {
         return false;
     }
     op->state = FETCH_PARKED;
@@ -234,11 +260,11 @@ static void reading_done(void *data)
     fetch_slots_release(op);
     op->reading = false;
     if (op->state == FETCH_ENDED) {
-        end(op);
+        serve(end(op), false);
         return;
     }
     op->state = FETCH_TRYING;
-    try_fetch(op, op->waited);
+    serve(op, op->waited);
 }
 
 static void start_reading(struct fetch_op *op, struct node_pool *pool, size_t partitions,
@@ -263,16 +289,33 @@ static bool awaits_download(const struct fetch_op *op, const struct fetch_tally 
     return t->downloading && t->bytes == 0 && now_of(op) < op->download_deadline;
 }
 
-// `final`: answer with whatever is there.
-static void try_fetch(struct fetch_op *op, bool final)
+// Reads the slots, but no records that the pipeline holds back. A last try waits only for the window.
+static struct fetch_tally read_slots(struct fetch_op *op, bool final)
 {
-    final |= now_of(op) >= op->deadline || hmap_count(&op->session->by_key) == 0;
+    const struct pipeline_leader *pipeline = &op->session->pipeline;
+    bool is_full = pipeline_leader_window_is_full(pipeline, op->rq->loop->memory.pressed);
+    mono_us delay_us = final || is_full ? 0 : pipeline_leader_delay_us(pipeline, now_of(op));
+    op->holds_back = is_full || delay_us > 0;
+    struct fetch_tally t = fetch_slots_read(op);
+    if (t.held_back && delay_us > 0) {
+        t.throttled_ms = (int32_t)((delay_us + 999) / 1000);
+    }
+    return t;
+}
+
+// `final`: answer with whatever is there. Returns the fetch to serve next, or NULL.
+static struct fetch_op *try_fetch(struct fetch_op *op, bool final)
+{
+    if (!op->waited) { // the slots hold what was read from the disk
+        fetch_queue_take_arrivals(op);
+    }
+    final |= now_of(op) >= op->deadline || hmap_count(&op->session->by_key) == 0 || is_surplus(op);
     for (int pass = 0; pass < PASSES_MAX; pass++) {
-        struct fetch_tally t = fetch_slots_read(op);
+        struct fetch_tally t = read_slots(op, final);
         if (t.unloaded > 0) {
             op->loaded = true;
             start_reading(op, op->broker->pool_failover, t.unloaded, load_log);
-            return;
+            return NULL;
         }
         // What is cold is left to the next fetch where there is enough to tell now, but not if it comes
         // first: what was served goes to the end, and a busy partition would keep it waiting for ever.
@@ -282,29 +325,28 @@ static void try_fetch(struct fetch_op *op, bool final)
             op->first_cold = t.first_cold;
             op->reading_since = node_clock(op->broker->node);
             start_reading(op, op->broker->pool_read, t.cold, read_ahead);
-            return;
+            return NULL;
         }
         if (enough) {
-            end(op);
-            return;
+            return end(op);
         }
         if (park(op, &t)) {
-            return;
+            return NULL;
         }
     }
     yield(op);
+    return NULL;
+}
+
+// Tries a fetch, which may be NULL, and then each one behind it whose turn comes.
+static void serve(struct fetch_op *op, bool final)
+{
+    for (; op != NULL; final = false) {
+        op = try_fetch(op, final);
+    }
 }
 
 // ---- taking in ------------------------------------------------------------------------------------------
-
-static void refuse(struct request *rq, int16_t error)
-{
-    struct kp_fetch_response out;
-    kp_fetch_response_init(&out);
-    out.error_code = error;
-    out.throttle_time_ms = rq->throttle_ms;
-    REQUEST_REPLY(rq, fetch_response, &out);
-}
 
 static size_t count_partitions(const struct kp_fetch_request *in)
 {
@@ -373,6 +415,10 @@ static void admit_follower(struct fetch_op *op)
     if (kp_tag_get_wall_clock(&op->in->unknown_tags, &clock)) {
         replica_retention_witness(op->broker->replicas, op->replica, clock);
     }
+    (void)kp_tag_get_pipeline_request(&op->in->unknown_tags, &op->pipeline);
+    if (op->pipeline.depth > 1 && op->in->session_epoch <= FETCH_SESSION_FIRST_EPOCH) {
+        op->pipeline.depth = 1; // a cursor needs a session
+    }
     note_full_partitions(op);
     op->rq->times.follower = true;
     op->max_bytes = op->in->max_bytes;
@@ -402,6 +448,59 @@ static void admit_consumer(struct fetch_op *op)
     }
 }
 
+static void keep_request(struct fetch_op *op)
+{
+    struct request *rq = op->rq;
+    op->waiter = (struct waiter){.home = &rq->loop->data->data->woken, .wake = wake};
+    rq->state = op;
+    rq->cancel = cancel;
+    rq->interrupt = op->reader == READER_FOLLOWER ? interrupt : NULL;
+    rq->shares_wait = op->pipeline.depth > 1;
+}
+
+static void begin_session(struct fetch_op *op)
+{
+    struct request *rq = op->rq;
+    struct broker *b = op->broker;
+    mono_us now = op->arrived;
+    // Randomness is a system call: only a session that is begun needs an id.
+    uint64_t random = op->in->session_epoch == FETCH_SESSION_FIRST_EPOCH ? node_random_u64(b->node) : 0;
+    int16_t error = fetch_session_begin(b->sessions, op->in, rq->version, op->reader == READER_FOLLOWER, now,
+                                        random, &op->session, &op->incremental);
+    report_fetch(op);
+    if (error != KE_NONE) {
+        fetch_refuse(rq, error);
+        return;
+    }
+    struct fetch_session *session = op->session;
+    if (!reserve_slots(op)) {
+        fetch_session_close(b->sessions, session->id);
+        fetch_session_end(b->sessions, session, now);
+        return;
+    }
+    op->state = FETCH_TRYING;
+    op->deadline = now + fetch_wait_us(op->in);
+    op->download_deadline = now + (mono_us)remote_cache_fetch_wait_ms(b->env.remote) * 1000;
+    session->queue.served = op;
+    fetch_session_set_reader(session, op->replica, op->replica_epoch, op->committed);
+    pipeline_leader_take(&session->pipeline, op->pipeline, now);
+    fetch_slots_begin(op);
+    keep_request(op);
+    serve(op, false);
+}
+
+// The positions that it reports count at once, unless the served fetch is about to be answered.
+static void wait_behind(struct fetch_op *served, struct fetch_op *op)
+{
+    op->incremental = true;
+    report_fetch(op);
+    keep_request(op);
+    if (served->state == FETCH_PARKED) {
+        unpark(served);
+        serve(served, false);
+    }
+}
+
 void api_fetch(struct request *rq)
 {
     struct kp_fetch_request *in = REQUEST_DECODE(rq, fetch_request);
@@ -409,7 +508,7 @@ void api_fetch(struct request *rq)
         return;
     }
     if (!names_fit(rq, in)) {
-        refuse(rq, KE_INVALID_REQUEST);
+        fetch_refuse(rq, KE_INVALID_REQUEST);
         return;
     }
     struct broker *b = request_broker(rq);
@@ -421,44 +520,28 @@ void api_fetch(struct request *rq)
     op->reader = decide_reader(rq, in, replica);
     op->replica = op->reader == READER_DENIED ? -1 : replica;
     op->replica_epoch = rq->version >= REPLICA_STATE_FROM ? in->replica_state.replica_epoch : -1;
-    bool follower = op->reader == READER_FOLLOWER;
-    if (follower) {
+    if (op->reader == READER_FOLLOWER) {
         admit_follower(op);
     } else {
         admit_consumer(op);
     }
     op->min_bytes = in->min_bytes < op->max_bytes ? in->min_bytes : op->max_bytes;
     if (!slice_is_null(in->cluster_id) && !slice_equal_str(in->cluster_id, b->settings.cluster_id)) {
-        refuse(rq, KE_INCONSISTENT_CLUSTER_ID);
+        fetch_refuse(rq, KE_INCONSISTENT_CLUSTER_ID);
         return;
     }
     if (reader_is_replica(op->reader)) {
         quota_meter_exempt(rq);
         request_from_peer(rq);
     }
-    mono_us now = node_now(rq->loop->loop);
-    // Randomness is a system call: only a session that is begun needs an id.
-    uint64_t random = in->session_epoch == FETCH_SESSION_FIRST_EPOCH ? node_random_u64(b->node) : 0;
-    int16_t error = fetch_session_begin(b->sessions, in, rq->version, follower, now, random, &op->session,
-                                        &op->incremental);
-    report_fetch(op);
-    if (error != KE_NONE) {
-        refuse(rq, error);
+    op->arrived = node_now(rq->loop->loop);
+    struct fetch_op *served = fetch_queue_served_before(rq);
+    if (served != NULL && fetch_queue_join(served, op)) {
+        wait_behind(served, op);
         return;
     }
-    struct fetch_session *session = op->session;
-    if (!reserve_slots(op)) {
-        fetch_session_close(b->sessions, session->id);
-        fetch_session_end(b->sessions, session, now);
-        return;
+    if (served != NULL) {
+        interrupt(served->rq);
     }
-    op->deadline = now + (mono_us)(in->max_wait_ms > 0 ? in->max_wait_ms : 0) * 1000;
-    op->download_deadline = now + (mono_us)remote_cache_fetch_wait_ms(b->env.remote) * 1000;
-    op->waiter = (struct waiter){.home = &rq->loop->data->data->woken, .wake = wake};
-    fetch_session_set_reader(session, op->replica, op->replica_epoch, op->committed);
-    fetch_slots_begin(op);
-    rq->state = op;
-    rq->cancel = cancel;
-    rq->interrupt = follower ? interrupt : NULL;
-    try_fetch(op, false);
+    begin_session(op);
 }

@@ -28,10 +28,12 @@ struct fetch_tally {
     uint32_t first_cold;  // slot of the first of them
     bool cold_first;      // and no records come before them
     bool downloading;     // a partition waits for the object store
+    bool held_back;       // a partition has records that the pipeline does not let go yet
     bool urgent;          // something must be reported without waiting
 };
 
 enum fetch_state {
+    FETCH_BEHIND,  // an earlier fetch of its session is being served
     FETCH_TRYING,  // on the loop, now
     FETCH_PARKED,  // watches its partitions, timer runs
     FETCH_READING, // a job brings cold bytes into memory
@@ -67,7 +69,28 @@ struct fetch_op {
     int encode_error;               // of fetch_reply
     bool loaded;                    // loading the logs was tried
     bool waited;                    // cold bytes were read: answer with what there is
+
+    struct kp_pipeline_request pipeline; // of a Kraft follower; else a depth of 0
+    mono_us arrived;                     // when the request came
+    struct list_node link;               // in its session's queue while BEHIND
+    bool holds_back;                     // this pass takes in the follower's positions, but reads no records
 };
+
+static inline bool fetch_is_pipelined(const struct fetch_op *op)
+{
+    return pipeline_leader_is_on(&op->session->pipeline);
+}
+
+static inline mono_us fetch_wait_us(const struct kp_fetch_request *in)
+{
+    return (mono_us)(in->max_wait_ms > 0 ? in->max_wait_ms : 0) * 1000;
+}
+
+// The reader has to do something else than fetch on.
+static inline bool fetch_slot_is_turned_away(const struct fetch_slot *s)
+{
+    return s->read.error != KE_NONE || s->read.diverging_epoch >= 0 || s->preferred >= 0;
+}
 
 static inline bool fetch_slot_has_records(const struct fetch_slot *s)
 {
@@ -88,5 +111,14 @@ void fetch_slots_end(struct fetch_op *op, bool answered); // returns unfinished 
 
 // fetch_reply.c: writes the answer (op->encode_error tells how that went); the caller ends the request.
 void fetch_reply(struct fetch_op *op);
+void fetch_refuse(struct request *rq, int16_t error); // answers with nothing else, and ends the request
+
+// fetch_queue.c
+struct fetch_op *fetch_queue_served_before(const struct request *rq); // on its connection; NULL none
+bool fetch_queue_join(struct fetch_op *served, struct fetch_op *op);  // false: it is of another session
+void fetch_queue_take_arrivals(struct fetch_op *served);              // while it is TRYING
+void fetch_queue_end_waits(struct fetch_session *s); // of all its present fetches; the caller wakes the first
+struct fetch_op *fetch_queue_serve_next(struct fetch_session *s); // after an answer; NULL if none is left
+void fetch_queue_clear(struct fetch_session *s); // the connection is gone, and will cancel each of them
 
 #endif

@@ -96,6 +96,18 @@ static void tell_purge(struct fetch_op *op, const struct partition_read *r, part
     kp_tag_add_reach(&a->unknown_tags, reach, &op->rq->arena);
 }
 
+// A refusal is about the position that the follower has reported, and anything else about the cursor.
+static void tell_span(struct request *rq, const struct fetch_slot *s, partition_answer *a)
+{
+    struct fetch_item *item = s->item;
+    struct kp_span span = {item->offset, item->offset};
+    if (!fetch_slot_is_turned_away(s)) {
+        span.from = item->cursor.offset;
+        span.to = item->cursor.offset = fetch_slot_has_records(s) ? s->read.range.next_offset : span.from;
+    }
+    kp_tag_add_span(&a->unknown_tags, span, &rq->arena);
+}
+
 static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a, struct leader_hints *hints)
 {
     struct request *rq = op->rq;
@@ -116,6 +128,9 @@ static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a,
         a->current_leader.leader_id = r->leader;
         a->current_leader.leader_epoch = r->epoch;
         leader_hints_add(rq, hints, r->leader);
+    }
+    if (fetch_is_pipelined(op)) {
+        tell_span(rq, s, a);
     }
     if (reader_is_repair(op->reader) && s->item->partition != NULL) {
         tell_source_state(rq, s, a);
@@ -157,7 +172,7 @@ static bool to_tell(struct fetch_op *op, struct fetch_slot *s)
 {
     struct fetch_item *item = s->item;
     const struct partition_read *r = &s->read;
-    bool turned_away = r->error != KE_NONE || r->diverging_epoch >= 0 || s->preferred >= 0;
+    bool turned_away = fetch_slot_is_turned_away(s);
     if (op->incremental && !turned_away && !fetch_slot_has_records(s) &&
         r->high_watermark == item->sent_high_watermark && r->log_start == item->sent_log_start) {
         return false;
@@ -186,12 +201,18 @@ static void add_endpoints(struct request *rq, const struct leader_hints *hints, 
     }
 }
 
+static size_t record_bytes(const struct fetch_op *op)
+{
+    size_t bytes = 0;
+    for (int32_t i = 0; i < op->slots_count; i++) {
+        bytes += fetch_slot_has_records(&op->slots[i]) ? op->slots[i].read.range.len : 0;
+    }
+    return bytes;
+}
+
 static void charge_quota(struct fetch_op *op)
 {
-    int64_t bytes = (int64_t)op->slots_count * PARTITION_BYTES;
-    for (int32_t i = 0; i < op->slots_count; i++) {
-        bytes += fetch_slot_has_records(&op->slots[i]) ? (int64_t)op->slots[i].read.range.len : 0;
-    }
+    int64_t bytes = (int64_t)op->slots_count * PARTITION_BYTES + (int64_t)record_bytes(op);
     op->withheld = !quota_meter_charge_fetch(op->rq, bytes);
 }
 
@@ -267,5 +288,19 @@ void fetch_reply(struct fetch_op *op)
     if (hints.count > 0 && rq->version >= HINTS_FROM) {
         add_endpoints(rq, &hints, &out);
     }
+    if (op->pipeline.depth > 0) {
+        struct kp_pipeline_response pipeline =
+            pipeline_leader_answer(&op->session->pipeline, record_bytes(op), node_now(rq->loop->loop));
+        kp_tag_add_pipeline_response(&out.unknown_tags, &pipeline, &rq->arena);
+    }
     op->encode_error = kp_fetch_response_encode(&out, request_reply_begin(rq), rq->version);
+}
+
+void fetch_refuse(struct request *rq, int16_t error)
+{
+    struct kp_fetch_response out;
+    kp_fetch_response_init(&out);
+    out.error_code = error;
+    out.throttle_time_ms = rq->throttle_ms;
+    REQUEST_REPLY(rq, fetch_response, &out);
 }

@@ -47,8 +47,8 @@ static void note_change(void *data, struct partition_watch *w)
 // Nothing is left to report until the partition changes or the fetcher moves.
 static bool is_settled(const struct fetch_slot *s)
 {
-    return s->current && s->read.error == KE_NONE && s->read.diverging_epoch < 0 && s->preferred < 0 &&
-           s->item->offset >= s->read.bound;
+    return s->current && !fetch_slot_is_turned_away(s) &&
+           (s->item->offset >= s->read.bound || s->item->cursor.offset >= s->read.bound);
 }
 
 static void refuse(struct fetch_slot *s, int16_t error, const struct image_partition *known)
@@ -173,14 +173,15 @@ static void read_slot(struct fetch_op *op, struct fetch_slot *s, struct fetch_ta
     struct fetch_item *item = s->item;
     s->preferred =
         op->may_redirect ? nearest_replica(op->rq, item->partition, op->in->rack_id, item->offset) : -1;
-    int64_t room = s->preferred < 0 ? op->max_bytes - t->bytes : 0;
+    bool gets_records = s->preferred < 0 && !op->holds_back;
+    int64_t room = gets_records ? op->max_bytes - t->bytes : 0;
     int64_t limit = item->max_bytes < room ? item->max_bytes : room;
     bool is_held = op->reader == READER_FOLLOWER && item->max_bytes == FETCH_BYTES_HELD;
     struct partition_read_args args = {.offset = item->offset,
                                        .current_epoch = item->current_epoch,
                                        .last_epoch = item->last_epoch,
                                        .max_bytes = limit > 0 ? (size_t)limit : 0,
-                                       .min_one = t->bytes == 0 && s->preferred < 0 && !is_held,
+                                       .min_one = t->bytes == 0 && gets_records && !is_held,
                                        .committed = op->committed,
                                        .any_replica = op->any_replica,
                                        .verified = &s->verified,
@@ -188,6 +189,7 @@ static void read_slot(struct fetch_op *op, struct fetch_slot *s, struct fetch_ta
                                        .replica = op->replica,
                                        .replica_epoch = op->replica_epoch,
                                        .replica_log_start = item->log_start,
+                                       .cursor = fetch_is_pipelined(op) ? &item->cursor : NULL,
                                        .watch = &item->watch,
                                        .wakes_on = wakes_on(op, item)};
     partition_read(item->partition, &args, data_plane_wall(data_plane_of(&op->waiter)), &s->read, wl);
@@ -200,6 +202,7 @@ static void read_slot(struct fetch_op *op, struct fetch_slot *s, struct fetch_ta
         t->first_cold = (uint32_t)item->slot;
     }
     count_read(t, &s->read, limit);
+    t->held_back |= op->holds_back && !is_settled(s);
 }
 
 void fetch_slots_begin(struct fetch_op *op)
@@ -262,12 +265,15 @@ void fetch_slots_end(struct fetch_op *op, bool answered)
     list_init(&served);
     for (int32_t i = 0; i < op->slots_count; i++) {
         struct fetch_slot *s = &op->slots[i];
-        if (!answered || !is_settled(s)) {
+        // A refusal would use up all the fetches that wait. Such a follower names the partition again itself.
+        bool is_done = is_settled(s) || (fetch_is_pipelined(op) && fetch_slot_is_turned_away(s));
+        if (!answered || !is_done) {
             list_add_tail(answered && fetch_slot_has_records(s) ? &served : &op->session->pending,
                           &s->item->link);
         }
         s->item->slot = -1;
         release_read(s);
     }
+    op->slots_count = 0;
     list_splice_tail(&op->session->pending, &served);
 }

@@ -8,6 +8,7 @@ server_sources += files(
   'api_produce.c',
   'api_restore_batches.c',
   'fetch_metadata.c',
+  'fetch_queue.c',
   'fetch_reply.c',
   'fetch_slots.c',
   'leader_hints.c',

@@ -42,7 +42,7 @@ static void acknowledge(log_offset end)
 
 static void fetch(broker_id id, log_offset offset)
 {
-    (void)partition_state_fetched(&s, id, 10 + id, offset, 0, NOW);
+    (void)partition_state_fetched(&s, id, 10 + id, offset, offset, 0, NOW);
 }
 
 static void fence(broker_id id)

@@ -35,7 +35,7 @@ static void assign(leader_epoch epoch, int32_t replicas, int32_t in_sync)
 
 static void fetch(broker_id id)
 {
-    (void)partition_state_fetched(&s, id, id, s.log_end, 0, NOW);
+    (void)partition_state_fetched(&s, id, id, s.log_end, s.log_end, 0, NOW);
 }
 
 // Broker 1 leads, and all replicas are in sync at offset 100.
@@ -150,7 +150,7 @@ static void a_full_follower_delays_no_write_and_returns_once_it_has_written(void
     lead(3, 2);
     write_to(2);
     partition_state_set_disk_full(&s, 3);
-    (void)partition_state_fetched(&s, 3, 3, 100, 0, NOW);
+    (void)partition_state_fetched(&s, 3, 3, 100, 100, 0, NOW);
     assert_false(partition_state_may_expand(&s, 3));
     assign(1, 3, 2);
     assert_int_equal(s.high_watermark, 101);
@@ -364,11 +364,11 @@ static void a_follower_that_asks_for_the_same_records_again_is_known(void **stat
 {
     lead(3, 2);
     write_to(2);
-    (void)partition_state_fetched(&s, 3, 3, 100, 0, NOW);
+    (void)partition_state_fetched(&s, 3, 3, 100, 100, 0, NOW);
     assert_false(partition_state_refetches(&s, 3));
     partition_state_sent(&s, 3, 1000);
     for (int i = 0; i < 2; i++) {
-        (void)partition_state_fetched(&s, 3, 3, 100, 0, NOW);
+        (void)partition_state_fetched(&s, 3, 3, 100, 100, 0, NOW);
         assert_true(partition_state_refetches(&s, 3));
     }
     fetch(3);
@@ -381,7 +381,7 @@ static void a_copy_is_timed_until_it_arrives(void **state)
     write_to(2);
     assert_int_equal(copy_timer_read(&s.others[0].timer, NOW + 500), 1);
     assert_int_equal(copy_timer_read(&s.others[1].timer, NOW + 500), 501);
-    (void)partition_state_fetched(&s, 3, 3, s.log_end, 0, NOW + 700);
+    (void)partition_state_fetched(&s, 3, 3, s.log_end, s.log_end, 0, NOW + 700);
     assert_int_equal(copy_timer_read(&s.others[1].timer, NOW + 1500), 701);
     assert_int_equal(copy_timer_read(&s.others[1].timer, NOW + 2500), 0);
 }

@@ -40,7 +40,7 @@ static struct partition_state leader_with(const broker_id *isr, int32_t isr_coun
 
 static bool fetched(struct partition_state *s, broker_id id, log_offset offset, time_ms now)
 {
-    return partition_state_fetched(s, id, 10 + id, offset, 0, now);
+    return partition_state_fetched(s, id, 10 + id, offset, offset, 0, now);
 }
 
 static void a_sole_replica_makes_its_appends_visible_at_once(void **unused)
@@ -344,7 +344,7 @@ static void producers_do_not_wait_for_a_follower_that_returns_behind(void **unus
         partition_state_set_broker(&s, 3, epoch == 14, epoch);
         (void)partition_state_appended(&s, 500, 1002);
         partition_state_set_broker(&s, 3, true, epoch);
-        (void)partition_state_fetched(&s, 3, epoch, 100, 0, 1003);
+        (void)partition_state_fetched(&s, 3, epoch, 100, 100, 0, 1003);
         (void)fetched(&s, 2, 500, 1004);
         assert_int_equal(s.high_watermark, 500);
         partition_state_fini(&s);
@@ -433,8 +433,8 @@ static void the_low_watermark_is_the_smallest_start_of_the_live_replicas(void **
     (void)unused;
     struct partition_state s = leader_with(all, 3);
     (void)partition_state_log_start(&s, 40);
-    (void)partition_state_fetched(&s, 2, 12, 100, 40, 1001);
-    (void)partition_state_fetched(&s, 3, 13, 100, 10, 1001);
+    (void)partition_state_fetched(&s, 2, 12, 100, 100, 40, 1001);
+    (void)partition_state_fetched(&s, 3, 13, 100, 100, 10, 1001);
     assert_int_equal(partition_state_low_watermark(&s), 10);
     partition_state_set_broker(&s, 3, false, 13);
     assert_int_equal(partition_state_low_watermark(&s), 10); // it could still be elected

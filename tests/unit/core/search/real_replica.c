@@ -301,7 +301,7 @@ enum fetch_result follower_fetch(struct state *s, broker_id id, broker_id leader
     }
     struct partition_state p;
     load(s, leader, &p);
-    (void)partition_state_fetched(&p, id, BROKER_EPOCH, r->log.end, 0, NOW_MS);
+    (void)partition_state_fetched(&p, id, BROKER_EPOCH, r->log.end, r->log.end, 0, NOW_MS);
     // The controller would refuse an outdated proposal, and meanwhile that would only delay commits.
     if (s->replicas[leader].leadership.is_current && partition_state_may_expand(&p, id))
         partition_state_propose_expand(&p, id);
