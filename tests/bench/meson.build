@@ -17,3 +17,4 @@ executable('bench_planner', 'bench_planner.c', include_directories: root_inc, de
 shared_module('lock_counter', 'lock_counter.c', name_prefix: '', override_options: ['b_sanitize=none'], dependencies: dependency('dl'))
 executable('fill_remote', 'fill_remote.c', link_with: remote_log_builder_lib, include_directories: root_inc,
   dependencies: [storage_dep, record_dep, base_dep])
+executable('relay', 'relay.c', dependencies: dependency('threads'))
