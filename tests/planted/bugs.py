@@ -160,7 +160,7 @@ BUGS = [
     Bug('forgotten-producer-is-refused-for-ever', 'storage/format/first_batches.c', 'return is_retry;', 'return is_retry && false;',
         'tests/unit/storage/test_storage producer_state'),
     Bug('duplicate-across-producer-epochs', 'storage/format/producer_state.c', 'if (e->producer_epoch != b->producer_epoch) return NULL;', '', LOG),
-    Bug('session-epoch-unchecked', 'core/server/broker/fetch_session.c', 's->epoch != in->session_epoch', 'false', FETCH_SESSION),
+    Bug('session-epoch-unchecked', 'core/server/broker/fetch_session.c', 's->in_use || s->epoch != in->session_epoch', 's->in_use', FETCH_SESSION),
 
     # Replication
     Bug('diverging-epoch-not-compared', 'core/replica/divergence.c', 'own.epoch < fetched.epoch ||', '', REPLICAS),
