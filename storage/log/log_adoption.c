@@ -7,6 +7,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/format/partition_metadata.h"
+#include "storage/format/remote_prefix.h"
 #include "storage/log/log_damaged_ranges.h"
 #include "storage/aside/log_salvage.h"
 #include "storage/log/log_unreported.h"
@@ -254,6 +255,15 @@ static log_offset start_of(const struct survey *v, bool is_listed)
     return is_listed ? l->checksums.recorded.segments[0].base : first;
 }
 
+// A copy of a tiered log brings the remote prefix of its own topic and time. That would promise readers older
+// records which this topic's store may not have, or hide restored ones behind an old trim. So it goes, and
+// the partition's head alone says what lies in front of the copy.
+static int remove_foreign_prefix(const struct survey *v, struct errmsg *msg)
+{
+    bool is_foreign = has_file(v->log, REMOTE_PREFIX_NAME) && !has_same_bounds(v);
+    return is_foreign ? plog__remove_file(v->log, REMOTE_PREFIX_NAME, msg) : 0;
+}
+
 static int derive_offsets(struct survey *v, log_offset *start, struct errmsg *msg)
 {
     struct partition_log *log = v->log;
@@ -261,13 +271,16 @@ static int derive_offsets(struct survey *v, log_offset *start, struct errmsg *ms
     if (v->found & FOUND_LISTED) {
         v->end = line_of(log, plog__active(log))->end;
         *start = start_of(v, true);
-        return l->gap_limit >= 0 ? plog__gap_limit_write(log, v->end, true, msg) : 0;
+        int rc = remove_foreign_prefix(v, msg);
+        return rc == 0 && l->gap_limit >= 0 ? plog__gap_limit_write(log, v->end, true, msg) : rc;
     }
     int rc = read_segments(v, msg);
     if (rc)
         return rc;
     *start = start_of(v, false);
-    rc = settle_gaps(v, msg);
+    rc = remove_foreign_prefix(v, msg);
+    if (rc == 0)
+        rc = settle_gaps(v, msg);
     if (rc == 0)
         rc = plog__epoch_limit_set(log, v->last_fall, msg);
     return rc ? rc : remove_side_files(log, msg);

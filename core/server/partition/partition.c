@@ -19,6 +19,7 @@
 #include "core/server/partition/partition_usage.h"
 #include "core/server/partition/traffic.h"
 #include "storage/log/log_loan.h"
+#include "storage/log/tier/log_prefix.h"
 
 struct partition *partition_new(struct broker_env *env, struct uuid topic_id, partition_id index,
                                 broker_id self, struct partition_log *log, struct topic_rules *rules)
@@ -316,6 +317,9 @@ static void take_offsets(struct partition *p)
 {
     bool copied = plog_adoption(p->log).kind == PLOG_COPIED_IN;
     log_offset start = plog_start_offset(p->log), end = plog_end_offset(p->log), had = p->state.log_end;
+    if (copied && plog_prefix_start(p->log) >= 0) { // the adoption may have removed that file
+        (void)plog_prefix_open(p->log, NULL);
+    }
     if (partition_starts_remotely_locked(p) && p->state.log_start < start) {
         start = p->state.log_start;
     }

@@ -285,12 +285,24 @@ static void continue_at_saved_start(struct partition *p)
         (void)partition_state_log_start(&p->state, start);
 }
 
+// After a clean stop, a log is loaded at its first use, and only then found to be a copy. Its prefix would by
+// then have moved the log start, or even emptied the log. So a prefix that no head bears out is believed only
+// after the load.
+static int open_prefix(struct partition *p, const struct remote_head *head, struct errmsg *why)
+{
+    int err = plog_prefix_open(p->log, why);
+    if (err != 0 || plog_is_loaded(p->log) || plog_prefix_start(p->log) <= (head != NULL ? head->start : -1))
+        return err;
+    (void)plog_load(p->log, NULL); // its first use reports an error
+    return plog_prefix_open(p->log, why);
+}
+
 void partition_tier_open(struct partition *p, const struct remote_head *head)
 {
     if (p->log == NULL || (head == NULL && !p->rules->tier.enabled && !has_store(p)))
         return;
     struct errmsg why = {""};
-    if (plog_prefix_open(p->log, &why) != 0 && p->env != NULL)
+    if (open_prefix(p, head, &why) != 0 && p->env != NULL)
         log_warn(p->env->log, "tier", "cannot read the remote prefix; the store's is used",
                  "log=%s-%d reason=%s", plog_topic(p->log), p->index, why.text);
     if (head == NULL && !is_tiered(p) && !plog_has_prefix(p->log))
