@@ -2,6 +2,7 @@
 // Compares a group's offsets with the forks and cuts of their partitions.
 #include "core/group/mirror/switched_offsets.h"
 
+#include "core/metadata/mirror/mirror_switches.h"
 #include "core/metadata/mirror/mirrors.h"
 
 bool switched_offsets_come_late(const struct image *image, const struct image_topic *t,
@@ -12,6 +13,19 @@ bool switched_offsets_come_late(const struct image *image, const struct image_to
     if (!kp_tag_get_copy_id(tags, &meant))
         return false;
     return !uuid_equal(meant, topic_id(t)) || !mirrored_topic_of(image, meant, &copy) || copy.promoted;
+}
+
+bool switched_offsets_rewind(const struct image *image, const struct kp_unknown_tags *tags)
+{
+    struct uuid id;
+    struct mirrored_topic copy;
+    struct mirror m;
+    if (!kp_tag_get_copy_id(tags, &id) || !image_topic(image, id) || !mirrored_topic_of(image, id, &copy))
+        return false;
+    for (partition_id i = 0; i < topic_partition_count(image_topic(image, id)); i++)
+        if (mirrored_partition_of(image, id, &copy, i).mode == MIRROR_MODE_WAITING)
+            return true;
+    return mirror_find(image, copy.mirror, &m) && mirror_switch_of(image, &m).phase == SWITCH_REWINDING;
 }
 
 // A client's commit after a promotion has no origin.

@@ -10,6 +10,8 @@
 // topic then counts as unknown.
 bool switched_offsets_come_late(const struct image *image, const struct image_topic *t,
                                 const struct kp_unknown_tags *tags);
+// Whether a mirror has sent them to set the group back for a failback or a discard.
+bool switched_offsets_rewind(const struct image *image, const struct kp_unknown_tags *tags);
 // Whether the leader epoch of a client's commit shows that it has read records which a failback or a discard
 // has cut off since.
 bool switched_offsets_is_cut_off(const struct image *image, struct uuid topic, partition_id index,

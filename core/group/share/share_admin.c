@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Describing a share group, resetting and deleting its offsets, and deleting the group.
 //
-// A change needs an empty group. It waits for the group's action, if there is one, and then for its own.
+// A client's change needs an empty group. It waits for the group's action, if there is one, and then for its
+// own.
 #include "core/group/footprint.h"
 #include "core/group/share/share_group.h"
 #include "core/group/mirror/switched_offsets.h"
@@ -104,14 +105,16 @@ void group_list_share_partitions(struct shard *s, struct shard_call *call, liste
 
 // ---- what the changes have in common
 
+enum share_change { SHARE_RESET, SHARE_REWIND, SHARE_DELETE };
+
 // Returns KE_NONE also if it defers the call.
-static int16_t await_idle_group(struct shard *s, struct shard_call *call, struct slice id, bool must_exist,
-                                struct share_group **out)
+static int16_t await_idle_group(struct shard *s, struct shard_call *call, struct slice id,
+                                enum share_change change, struct share_group **out)
 {
-    int16_t error = share_group_lookup(s, call, id, must_exist, out);
+    int16_t error = share_group_lookup(s, call, id, change == SHARE_DELETE, out);
     if (error != KE_NONE || !*out)
         return error;
-    if (roster_count(&(*out)->roster) > 0)
+    if (roster_count(&(*out)->roster) > 0 && change != SHARE_REWIND)
         return shard_refuse(call, KE_NON_EMPTY_GROUP, "The group has members; stop them first.");
     if ((*out)->action)
         shard_defer(s, call, *out);
@@ -207,13 +210,25 @@ static void answer_reset(struct shard *s, const struct share_group_action *a, st
     answer_now(s, call);
 }
 
+// A mirror's cut gives the offsets of a tail or a drill to other records. Members that still run, or have
+// died within their session, would keep the group's start beyond the cut, and it would skip those records. So
+// the mirror may set back a group with members. Their leaders are fenced by the new state epoch.
+static enum share_change change_of(const struct shard *s,
+                                   const struct kp_alter_share_group_offsets_request *in)
+{
+    for (int32_t i = 0; i < in->topics_count; i++)
+        if (!switched_offsets_rewind(s->image, &in->topics[i].unknown_tags))
+            return SHARE_RESET;
+    return in->topics_count > 0 ? SHARE_REWIND : SHARE_RESET;
+}
+
 // The group is created if there is none. Of two offsets for one partition, the last counts.
 int16_t group_alter_share_offsets(struct shard *s, struct shard_call *call,
                                   const struct kp_alter_share_group_offsets_request *in,
                                   struct kp_alter_share_group_offsets_response *out)
 {
     struct share_group *c;
-    int16_t error = await_idle_group(s, call, in->group_id, false, &c);
+    int16_t error = await_idle_group(s, call, in->group_id, change_of(s, in), &c);
     if (error != KE_NONE || call->awaits)
         return error;
     struct partition_set accepted = {0};
@@ -274,7 +289,7 @@ int16_t group_delete_share_offsets(struct shard *s, struct shard_call *call,
                                    struct kp_delete_share_group_offsets_response *out)
 {
     struct share_group *c;
-    int16_t error = await_idle_group(s, call, in->group_id, true, &c);
+    int16_t error = await_idle_group(s, call, in->group_id, SHARE_DELETE, &c);
     if (error != KE_NONE || !c || call->awaits)
         return error;
     struct partition_set topics = {0};

@@ -159,7 +159,9 @@ static void change_starts(struct sync_task *t, int32_t first, int32_t end, struc
     strbuf_fini(&text);
 }
 
-// After a discard, a share group goes back to the start that was last copied.
+// After a discard, a share group goes back to the start that was last copied. If none was, the source may
+// have none to put in its place later, and a start at the fork would skip what only the drill has worked
+// through. So on a topic that has never been written here, the group then goes back to the beginning.
 static void change_to_fork(struct sync_task *t, int32_t first, int32_t end, struct group_changes *changes)
 {
     const struct synced_group *g = changes->group;
@@ -173,6 +175,10 @@ static void change_to_fork(struct sync_task *t, int32_t first, int32_t end, stru
         log_offset fork = topic->now->partitions[index].source_fork;
         if (copied && copied[index].offset >= 0 && copied[index].offset < fork)
             fork = copied[index].offset;
+        else if (g->share && t->round.local && !(copied && copied[index].offset >= 0) &&
+                 topic->now->local.origin.adopted == 0 &&
+                 mirrored_partition_in(t->round.image, topic->id, index).cut_kind == CUT_OF_DRILL)
+            fork = 0;
         if (local->offset > fork)
             changes->offsets[changes->count++] =
                 (struct offset_change){&g->offsets[i], fork, local->offset, local->origin};
