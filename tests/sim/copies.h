@@ -24,8 +24,10 @@ struct sim_copies {
     unsigned served;                            // the next one that the client wants to see
     log_offset deleted_below;                   // the highest start that was ever asked for
     leader_epoch epoch;                         // earlier leaders had other files
-    bool paused;                                // the client begins nothing
-    bool asking;                                // it has a request under way
+    leader_epoch judged_epoch; // a later leader may have been forced on the partition, and lack some
+    bool may_pass_for_own;     // the files came without `restored`, and nothing else need give them away
+    bool paused;               // the client begins nothing
+    bool asking;               // it has a request under way
 };
 
 static inline log_offset sim_copies_end(const struct sim_copies *c)

@@ -9,6 +9,13 @@
 #define SIM_KEYS 64              // of a compacted topic
 #define SIM_FIRST_WAVE "t0"      // the topic that a reversal may move ahead of the others
 
+#define SIM_MIRRORED_TOPICS "t[0-9]"
+
+static inline bool sim_mirror_selects(struct slice topic)
+{
+    return topic.len == 2 && topic.data[0] == 't';
+}
+
 struct ledger_loss;
 
 enum sim_writers {
@@ -40,6 +47,7 @@ static inline bool mirror_split_is_of(const struct mirror_split *split, const ch
 struct sim_mirror {
     char name[2][8];             // of each site's newest mirror
     enum sim_writers writers[2]; // that are at work on each site
+    bool has_workers[2];         // the share group may have members there
     int copy;                    // the site that has the newest mirror; -1 none
     bool copying;                // that mirror is not promoted
     int planned;                 // the site whose planned promotion was the last one asked for; -1 none

@@ -3,6 +3,9 @@
 //
 // The group works through the transactional topic, so it meets markers and aborted records. A dispatcher adds
 // plain batches of several records to that topic.
+//
+// In a mirror plan, each site has these clients and a dead-letter topic of its own. They work only while
+// their site can write the topic. An *era* is such a time, from one promotion to the next.
 #ifndef KRAFT_SIM_SHARE_H
 #define KRAFT_SIM_SHARE_H
 
@@ -32,6 +35,7 @@ enum sim_share_kind {
     SHARE_ACK_SENT,      // ack: of the record's last delivery to this client
     SHARE_ACK_CONFIRMED, // ack, exchange
     SHARE_ACK_REFUSED,   // ack, exchange: within a live session, because the member did not hold the record
+    SHARE_STARTS,        // only in mirror plans: the group has finished all below `offset`
     // The rest comes once, at the end, in this order.
     SHARE_IN_LOG,   // value: a reader with the group's isolation level sees the record
     SHARE_LOG_END,  // that reader stopped at `offset`
@@ -56,6 +60,8 @@ struct sim_share {
     struct sim_share_exchange exchange;
 };
 
+// A number for the site's present era; 0 while it cannot write the topic.
+uint64_t sim_share_era(struct sim *s);
 // Health has said that the partition has no state, and a loss explains that.
 bool sim_share_state_is_lost(struct sim *s, int32_t partition);
 

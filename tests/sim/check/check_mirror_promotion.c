@@ -73,10 +73,9 @@ static void acknowledged(struct sim *s, const struct sim_note *n)
     check_forks(s->peer);
 }
 
-// The topics of a mirror plan are t0 to t9.
 static int number_of(const char *topic)
 {
-    MUST(topic[0] == 't' && topic[1] >= '0' && topic[1] <= '9');
+    MUST(sim_mirror_selects(slice_str(topic)));
     return topic[1] - '0';
 }
 
@@ -85,7 +84,8 @@ static void note(void *state, const struct sim_note *n)
     struct promises *x = state;
     if (!x->sim->mirror)
         return;
-    if ((n->kind == NOTE_ADMIN_SENT || n->kind == NOTE_ADMIN_ANSWER) && n->admin->kind == ADMIN_DELETE)
+    if ((n->kind == NOTE_ADMIN_SENT || n->kind == NOTE_ADMIN_ANSWER) && n->admin->kind == ADMIN_DELETE &&
+        sim_mirror_selects(slice_str(n->topic)))
         x->deleted_ms[number_of(n->topic)] = n->error == -1 ? UINT64_MAX : world_now(x->sim->world) / 1000;
     if (n->kind == NOTE_PRODUCE_ANSWER && n->error == 0 && n->offset >= 0)
         acknowledged(x->sim, n);

@@ -9,9 +9,15 @@
 //
 // As in Kafka, acquiring is not stored, so a deposed leader that does not know it yet may still hand out
 // records.
+//
+// In a mirror plan, the first two hold within each era (share.h), and a planned switch keeps what lay below
+// the start offset. Each record of a site that is writable at the end must have ended in some era of either
+// site.
 #include <stdlib.h>
 #include "core/base/assert.h"
+#include "core/base/hash.h"
 #include "tests/sim/check/checkers.h"
+#include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/check/transactions.h"
 #include "tests/sim/share.h"
 
@@ -33,6 +39,7 @@ struct delivery {
 };
 
 struct job {
+    struct job *earlier; // the same offset in the site's last era that has delivered it
     struct delivery *last;
     int accepts;               // sent and not refused
     bool reject_sent;          // by anyone
@@ -48,6 +55,11 @@ struct jobs {
     struct job *list[PLAN_TXN_PARTITIONS]; // by offset
     log_offset count[PLAN_TXN_PARTITIONS];
     log_offset log_end[PLAN_TXN_PARTITIONS];
+    log_offset start[PLAN_TXN_PARTITIONS];     // of the group, as last described
+    log_offset inherited[PLAN_TXN_PARTITIONS]; // the other site's, if a planned switch has begun this era
+    uint64_t era;                              // the present or last one
+    bool is_drill;
+    bool finished;
 };
 
 static void *make(struct sim *s)
@@ -58,27 +70,66 @@ static void *make(struct sim *s)
     return all;
 }
 
+static void free_job(struct job *j)
+{
+    for (struct delivery *d = j->last, *previous; d; d = previous) {
+        previous = d->previous;
+        free(d);
+    }
+    if (j->earlier)
+        free_job(j->earlier);
+    free(j->earlier);
+}
+
 static void drop(void *state)
 {
     struct jobs *all = state;
     for (int p = 0; p < PLAN_TXN_PARTITIONS; p++) {
         for (log_offset o = 0; o < all->count[p]; o++)
-            for (struct delivery *d = all->list[p][o].last, *previous; d; d = previous) {
-                previous = d->previous;
-                free(d);
-            }
+            free_job(&all->list[p][o]);
         free(all->list[p]);
     }
     free(all);
 }
 
+uint64_t sim_share_era(struct sim *s)
+{
+    if (!s->mirror)
+        return 1;
+    const struct image *image = sim_committed(s);
+    const struct image_topic *t = image ? image_topic_named(image, SLICE_LIT(PLAN_TXN_TOPIC_NAME)) : NULL;
+    if (!t)
+        return 0;
+    struct uuid id = topic_id(t);
+    uint64_t forks = 0;
+    for (partition_id i = 0; i < PLAN_TXN_PARTITIONS; i++) {
+        struct mirrored_partition p = mirrored_partition_in(image, id, i);
+        if (p.mode != MIRROR_MODE_NONE && p.mode != MIRROR_MODE_PROMOTED)
+            return 0;
+        forks += p.mode == MIRROR_MODE_PROMOTED ? (uint64_t)p.fork_epoch + 1 : 0;
+    }
+    return hash_bytes_seeded(&id, sizeof id, forks) | 1;
+}
+
+static struct jobs *peer_of(const struct jobs *all)
+{
+    return all->sim->peer ? sim_checks_state(all->sim->peer->checks, &check_share_group) : NULL;
+}
+
+// `all` may be NULL.
+static const struct job *job_at(const struct jobs *all, int32_t partition, log_offset offset)
+{
+    static const struct job untouched;
+    return all && offset < all->count[partition] ? &all->list[partition][offset] : &untouched;
+}
+
 // A value begins with the number of its transaction, or with 0.
-static bool is_of_torn_transaction(struct sim *s, uint64_t value)
+static const struct transaction *transaction_of(struct sim *s, uint64_t value)
 {
     const struct sim_transactions *all = sim_checks_transactions(s->checks);
     uint32_t number;
     memcpy(&number, &value, sizeof number);
-    return number > 0 && number <= all->count && sim_transaction_is_torn(all, &all->list[number - 1]);
+    return number > 0 && number <= all->count ? &all->list[number - 1] : NULL;
 }
 
 bool sim_share_state_is_lost(struct sim *s, int32_t partition)
@@ -88,20 +139,19 @@ bool sim_share_state_is_lost(struct sim *s, int32_t partition)
            sim_excused(s, EXCUSE_SHARE_STATE_LOST);
 }
 
-static enum excuse excuse_of(const struct jobs *all, int32_t partition, log_offset offset)
+static enum excuse excuse_of_job(struct sim *s, const struct job *j, int32_t partition, log_offset offset)
 {
-    struct sim *s = all->sim;
-    const struct job *j = &all->list[partition][offset];
     const struct ledger_partition *p = sim_transactions_partition(s, partition);
     for (const struct ledger_loss *loss = p ? p->losses : NULL; loss; loss = loss->next)
-        if (loss->from <= offset && offset < loss->to)
+        if (loss->why != EXCUSE_NONE && loss->from <= offset && offset < loss->to)
             return EXCUSE_SHARE_OFFSETS_REUSED;
     if (sim_share_state_is_lost(s, partition) && !j->accepted)
         return EXCUSE_SHARE_STATE_LOST;
     const struct delivery *first = j->last;
     while (first && first->previous)
         first = first->previous;
-    if (is_of_torn_transaction(s, first ? first->value : j->value))
+    const struct transaction *t = transaction_of(s, first ? first->value : j->value);
+    if (t && sim_transaction_is_torn(sim_checks_transactions(s->checks), t))
         return EXCUSE_TORN_TRANSACTION;
     struct sim_ledger *l = sim_checks_ledger(s->checks);
     uint64_t committed_ms = p && offset < p->committed ? p->commits[offset].at_ms : 0;
@@ -112,6 +162,20 @@ static enum excuse excuse_of(const struct jobs *all, int32_t partition, log_offs
     // A group that has lost the record of its partitions initializes them again.
     forgets |= first && sim_ledger_topic_loss_during(l, SIM_OFFSETS_TOPIC, from_ms, from_ms);
     return forgets ? EXCUSE_SHARE_GROUP_FORGETS : EXCUSE_NONE;
+}
+
+// A record that this era has not delivered depends on the others, whose start offsets it has inherited.
+static enum excuse excuse_of(const struct jobs *all, int32_t partition, log_offset offset)
+{
+    const struct job *j = job_at(all, partition, offset);
+    enum excuse why = excuse_of_job(all->sim, j, partition, offset);
+    if (j->last || !all->sim->peer)
+        return why;
+    for (j = j->earlier; j && why == EXCUSE_NONE; j = j->earlier)
+        why = excuse_of_job(all->sim, j, partition, offset);
+    for (j = job_at(peer_of(all), partition, offset); j && why == EXCUSE_NONE; j = j->earlier)
+        why = excuse_of_job(all->sim->peer, j, partition, offset);
+    return why;
 }
 
 static void fail(const struct jobs *all, const char *name, int32_t partition, log_offset offset,
@@ -138,6 +202,70 @@ static struct job *job_of(struct jobs *all, const struct sim_share *e)
     return &all->list[e->partition][e->offset];
 }
 
+static void begin_era(struct jobs *all, uint64_t era)
+{
+    all->era = era;
+    struct mirror_pair own;
+    enum promotion promotion =
+        mirror_pair_named(all->sim, PLAN_TXN_TOPIC_NAME, 0, &own) ? own.origin.promotion : PROMOTION_NONE;
+    bool was_drill = all->is_drill;
+    all->is_drill = promotion == PROMOTION_DRILL;
+    memset(all->start, 0, sizeof all->start);
+    memset(all->inherited, 0, sizeof all->inherited);
+    if (promotion == PROMOTION_PLANNED && all->sim->mirror->fenced)
+        memcpy(all->inherited, peer_of(all)->start, sizeof all->inherited);
+    for (int p = 0; p < PLAN_TXN_PARTITIONS; p++)
+        for (struct job *j = all->list[p]; j && j < all->list[p] + all->count[p]; j++) {
+            if (!j->last)
+                continue;
+            struct job *earlier = malloc(sizeof *earlier);
+            MUST(earlier != NULL);
+            *earlier = *j;
+            earlier->accepts = was_drill ? 0 : j->accepts; // a drill does no real work
+            *j = (struct job){.earlier = earlier};
+        }
+}
+
+// Whether this era or an earlier one has got that record, and may have accepted it.
+static bool may_have_accepted(const struct job *j, uint64_t value)
+{
+    while (j && !(j->last && j->last->value == value && j->accepts > 0 && !j->rejected))
+        j = j->earlier;
+    return j != NULL;
+}
+
+// A letter names only an offset, at which the site may have had another record.
+static bool may_have_letter(const struct job *j, uint64_t value)
+{
+    bool got_it = false, got_another = false;
+    for (const struct job *era = j; era; era = era->earlier) {
+        got_it |= era->last && era->last->value == value;
+        got_another |= era->last && era->last->value != value;
+    }
+    return j->has_letter && (got_it || !got_another);
+}
+
+static bool has_lost_share_state(struct sim *s)
+{
+    struct sim_ledger *l = sim_checks_ledger(s->checks);
+    return sim_ledger_topic_loss_during(l, SIM_SHARE_STATE_TOPIC, 0, UINT64_MAX) ||
+           sim_ledger_topic_loss_during(l, SIM_OFFSETS_TOPIC, 0, UINT64_MAX);
+}
+
+static void check_other_eras(const struct jobs *all, const struct job *j, const struct sim_share *e)
+{
+    struct sim *s = all->sim;
+    const struct jobs *peer = peer_of(all);
+    if (e->offset < all->inherited[e->partition] &&
+        !((has_lost_share_state(s) || has_lost_share_state(s->peer)) &&
+          sim_excused(s, EXCUSE_SHARE_GROUP_FORGETS)))
+        fail(all, STAYS_ACCEPTED, e->partition, e->offset,
+             "was delivered although the group's start had passed it before a planned switch");
+    if (may_have_accepted(j->earlier, e->value) ||
+        may_have_accepted(job_at(peer, e->partition, e->offset), e->value))
+        (void)sim_excused(s, EXCUSE_SHARE_START_ONLY);
+}
+
 // A fetch that left before the confirmation may have acquired the record first, unless a later leader served
 // it.
 static void check_not_accepted(const struct jobs *all, const struct job *j, const struct sim_share *e,
@@ -152,6 +280,8 @@ static void check_not_accepted(const struct jobs *all, const struct job *j, cons
 static void take_delivery(struct jobs *all, struct job *j, int client, const struct sim_share *e)
 {
     check_not_accepted(all, j, e, &e->exchange);
+    if (all->sim->peer)
+        check_other_eras(all, j, e);
     if (e->count < 1 || e->count > SIM_SHARE_DELIVERY_LIMIT)
         fail(all, ENDS, e->partition, e->offset, "was delivered with a count outside the limit");
     struct delivery *d = malloc(sizeof *d);
@@ -217,9 +347,39 @@ static void take_logged(const struct jobs *all, struct job *j, const struct sim_
 static void take_letter(const struct jobs *all, struct job *j, const struct sim_share *e)
 {
     j->has_letter = true;
+    while (j->earlier && !j->reject_sent)
+        j = j->earlier;
     if (!j->reject_sent && e->count < SIM_SHARE_DELIVERY_LIMIT)
         fail(all, ENDS, e->partition, e->offset,
              "has a dead letter, but was not rejected and had deliveries left");
+}
+
+// Why another era may have delivered what the final log of this site lacks.
+static enum excuse excuse_of_difference(struct sim *s, int32_t partition, log_offset offset, uint64_t value)
+{
+    const struct transaction *t = transaction_of(s, value);
+    enum excuse why =
+        t ? sim_transaction_excuse(sim_checks_transactions(s->checks), t, TRANSACTION_NOW) : EXCUSE_NONE;
+    for (const struct mirror_split *split = s->mirror->splits; split && why == EXCUSE_NONE;
+         split = split->next)
+        if (mirror_split_is_of(split, PLAN_TXN_TOPIC_NAME, partition) && offset >= split->from)
+            why = split->why;
+    for (unsigned i = 0; i < 2 && why == EXCUSE_NONE; i++)
+        if (sim_ledger_lost_from(sim_transactions_partition(i ? s->peer : s, partition), 0) <= offset)
+            why = EXCUSE_SITES_DIFFER;
+    return why;
+}
+
+static void check_was_visible(const struct jobs *all, const struct job *era, int32_t partition,
+                              log_offset offset)
+{
+    const struct job *j = job_at(all, partition, offset);
+    for (; era; era = era->earlier)
+        for (const struct delivery *d = era->last; d; d = d->previous)
+            if ((!j->in_log || d->value != j->value) &&
+                !sim_excused(all->sim, excuse_of_difference(all->sim, partition, offset, d->value)))
+                fail(all, VISIBLE, partition, offset,
+                     "was delivered before a switch, but the log has no such record");
 }
 
 static void check_end(const struct jobs *all, int32_t partition, log_offset offset)
@@ -229,10 +389,41 @@ static void check_end(const struct jobs *all, int32_t partition, log_offset offs
         sim_count(all->sim, SUBJECT_SHARE_RECORDS, excuse_of(all, partition, offset), 1);
     if (j->last && !j->in_log)
         fail(all, VISIBLE, partition, offset, "was delivered, but is aborted or not in the log");
-    if (j->in_log && !j->has_letter && (j->accepts == 0 || j->rejected))
+    const struct job *there = job_at(peer_of(all), partition, offset);
+    check_was_visible(all, j->earlier, partition, offset);
+    check_was_visible(all, there, partition, offset);
+    bool has_ended = j->last ? j->has_letter || (j->accepts > 0 && !j->rejected)
+                             : may_have_accepted(j, j->value) || may_have_letter(j, j->value) ||
+                                   may_have_accepted(there, j->value) || may_have_letter(there, j->value);
+    if (j->in_log && !has_ended)
         fail(all, ENDS, partition, offset, "is finished, but was not accepted and has no dead letter");
-    if (j->accepted && j->has_letter)
+    if (j->accepted && j->has_letter && !(j->earlier && sim_excused(all->sim, EXCUSE_SHARE_START_ONLY)))
         fail(all, ENDS, partition, offset, "has a dead letter although its acceptance was confirmed");
+}
+
+static void check_ends(const struct jobs *all)
+{
+    for (int32_t p = 0; all && p < PLAN_TXN_PARTITIONS; p++)
+        for (log_offset o = 0; o < all->log_end[p]; o++)
+            check_end(all, p, o);
+}
+
+static void finish(struct jobs *all)
+{
+    const struct jobs *peer = peer_of(all);
+    all->finished = true;
+    if (peer && !peer->finished)
+        return;
+    check_ends(all);
+    check_ends(peer);
+}
+
+static void changed(void *state, struct sim_node *n, unsigned what)
+{
+    struct jobs *all = state;
+    uint64_t era = all->sim->mirror ? sim_share_era(all->sim) : 0;
+    if (era != 0 && era != all->era)
+        begin_era(all, era);
 }
 
 static void note(void *state, const struct sim_note *n)
@@ -243,6 +434,9 @@ static void note(void *state, const struct sim_note *n)
     const struct sim_share *e = n->share;
     struct job *j = job_of(all, e);
     switch (e->kind) {
+    case SHARE_STARTS:
+        all->start[e->partition] = e->offset;
+        break;
     case SHARE_DELIVERED:
         take_delivery(all, j, n->client, e);
         break;
@@ -264,9 +458,7 @@ static void note(void *state, const struct sim_note *n)
         take_letter(all, j, e);
         break;
     default:
-        for (int32_t p = 0; p < PLAN_TXN_PARTITIONS; p++)
-            for (log_offset o = 0; o < all->log_end[p]; o++)
-                check_end(all, p, o);
+        finish(all);
     }
 }
 
@@ -275,5 +467,6 @@ const struct sim_checker check_share_group = {
     .what = "each visible record has one holder at a time, and ends accepted for good or as a dead letter",
     .make = make,
     .note = note,
+    .changed = changed,
     .drop = drop,
 };

@@ -16,6 +16,7 @@
 #include "tests/sim/check/reference.h"
 #include "tests/sim/check/remote_log.h"
 #include "tests/sim/cluster/replica.h"
+#include "tests/sim/copies.h"
 
 #define AFTER_COMMIT "local-data-goes-after-commit"
 #define NO_SKIPS "no-consumer-skips"
@@ -39,6 +40,13 @@ static bool was_cut_off(struct sim *s, const struct partition *p, log_offset sta
            (!plog_is_loaded(p->log) || plog_epoch_of(p->log, start - 1) < l->tier_cut_epoch);
 }
 
+// Only an adoption removes the prefix that the files have brought along.
+static bool has_prefix_of_copy(struct sim *s, const struct partition *p)
+{
+    return sim_topic_is_restored(plog_topic(p->log)) && s->copies->may_pass_for_own &&
+           sim_excused(s, EXCUSE_UNDECLARED_COPY);
+}
+
 static void check_local_start(struct sim *s, const struct sim_node *n, const struct partition *p)
 {
     if (!p || !p->tier || !p->log || p->deleted || !plog_has_prefix(p->log))
@@ -49,7 +57,7 @@ static void check_local_start(struct sim *s, const struct sim_node *n, const str
         !image_topic(committed_image(s), p->topic_id))
         return;
     (void)tier_head_of(committed_image(s), p->topic_id, p->index, &head);
-    if (start > head.end && !was_cut_off(s, p, start))
+    if (start > head.end && !was_cut_off(s, p, start) && !has_prefix_of_copy(s, p))
         sim_fail(s, AFTER_COMMIT,
                  "broker %d has left %s-%d to the store up to %lld, but its remote end is %lld", n->id,
                  plog_topic(p->log), p->index, (long long)start, (long long)head.end);
@@ -226,11 +234,17 @@ static void check_tier(struct sim *s, const struct ledger_partition *p)
 {
     struct remote_log log;
     remote_log_open(&log, s, p->topic_id, p->partition);
-    if (log.head.start > p->deleted_to)
+    // Its files may begin anywhere and have gaps. files-are-served looks for each of their batches.
+    bool is_restored = sim_topic_is_restored(p->topic);
+    if (log.head.start > p->deleted_to && !is_restored)
         sim_fail(s, REMOTE_LOG_CHECKER, "%s-%d: the tier starts at %lld, but nothing above %lld was deleted",
                  p->topic, p->partition, (long long)log.head.start, (long long)p->deleted_to);
     for (log_offset at = log.head.start; at < log.head.end;) {
         struct slice batch = remote_log_find(&log, at);
+        if (slice_is_null(batch) && is_restored) {
+            at++;
+            continue;
+        }
         if (slice_is_null(batch))
             sim_fail(s, REMOTE_LOG_CHECKER, "%s-%d: the store lacks offset %lld of %lld to %lld", p->topic,
                      p->partition, (long long)at, (long long)log.head.start, (long long)log.head.end);

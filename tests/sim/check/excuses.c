@@ -102,9 +102,10 @@ const struct excuse_row excuse_table[EXCUSES] = {
     [EXCUSE_UNDECLARED_COPY] =
         {
             .name = "undeclared-copy",
-            .cause = "files are copied in without the file `restored`, in a plan with crashes",
-            .scope = "their batches below the highest start that was asked for, and a last batch behind "
-                     "their only gap",
+            .cause = "files are copied in without the file `restored`, after a crash, or to undo a restore "
+                     "that was never used",
+            .scope = "their batches below the highest start that was asked for, a last batch behind "
+                     "their only gap, and a remote prefix that they bring along",
             .ends = "with the next restore",
             .row = "Copying a backup in without",
         },
@@ -299,6 +300,16 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .scope = "that group's offset on the copy",
             .ends = "when the group commits at the source",
             .row = "A failback or a discard sets a group back",
+        },
+    [EXCUSE_SHARE_START_ONLY] =
+        {
+            .name = "share-start-only",
+            .cause = "a share group goes on after a promotion, with the start offsets that were copied",
+            .scope =
+                "that it gets and ends a record again; after a planned switch with a fence, only from the "
+                "start offset that the source had",
+            .ends = "with that delivery",
+            .row = "A share group moves to the other site",
         },
     [EXCUSE_SHARED_PRODUCER_ID] =
         {

@@ -184,6 +184,8 @@ static void step(struct copy_user *u)
         topics_refresh_soon(&client->topics);
         return;
     }
+    if (u->epoch > c->judged_epoch)
+        return;
     u->leader = (unsigned)leader;
     if (!client->stopped && c->count < COPIES_BATCHES_MAX / 2 && client_chance(client, 60))
         produce(u);

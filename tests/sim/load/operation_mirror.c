@@ -50,7 +50,7 @@ void operation_send_mirror(struct operation *op)
     (void)snprintf(throttle, sizeof throttle, "%u", p->throttle);
     if (op->admin.action == MIRROR_CREATE || gives) {
         set(&m, MIRROR_SOURCE, source);
-        set(&m, MIRROR_TOPICS, "t[0-9]");
+        set(&m, MIRROR_TOPICS, SIM_MIRRORED_TOPICS);
         set(&m, MIRROR_REPLICATION_FACTOR, replicas);
         set(&m, MIRROR_THROTTLE, throttle);
         set(&m, MIRROR_KEEP, p->keeps ? "true" : "false");

@@ -11,14 +11,18 @@
 #include "core/protocol/gen/fetch_request.h"
 #include "core/protocol/gen/fetch_response.h"
 #include "core/protocol/gen/produce_request.h"
+#include "core/protocol/gen/share_group_describe_request.h"
+#include "core/protocol/gen/share_group_describe_response.h"
 #include "core/record/builder.h"
 #include "tests/sim/load/share_client.h"
 #include "tests/sim/load/txn_client.h"
+#include "tests/sim/mirror.h"
 
 #define LETTER_PARTITIONS 2
 #define PRODUCE_TIMEOUT_MS 1500
 #define CREATE_PAUSE_MS 1000
 #define ENDING_PAUSE_MS 20
+#define ASKS_START_PERCENT 20 // of its ticks in a mirror plan
 
 enum phase { PRODUCING, READING_LOG, WAITING_FOR_LAG, READING_LETTERS, FINISHED };
 
@@ -26,6 +30,7 @@ struct dispatcher {
     struct share_client link;
     enum phase phase;
     uint32_t records;                            // produced so far
+    uint64_t asked_era;                          // of its request for the lag
     uint64_t create_ms;                          // when it next tries to create the dead-letter topic
     int32_t partition;                           // being read
     log_offset offset;                           // of the next fetch
@@ -217,7 +222,12 @@ static void on_lag(void *state, const void *answer)
     for (int32_t i = 0; i < a->groups[0].topics[0].partitions_count; i++) {
         const struct kp_describe_share_group_offsets_response_describe_share_group_offsets_response_partition
             *p = &a->groups[0].topics[0].partitions[i];
-        if (p->start_offset < 0)
+        if (sim_of(d)->mirror && p->error_code == KE_NONE && p->start_offset >= 0 &&
+            d->asked_era == sim_share_era(sim_of(d)))
+            share_client_note(&d->link, (struct sim_share){.kind = SHARE_STARTS,
+                                                           .partition = p->partition_index,
+                                                           .offset = p->start_offset});
+        if (p->start_offset < 0 && d->phase == WAITING_FOR_LAG)
             client_tries(d->link.client, &d->starting[p->partition_index], "see its share group start on",
                          PLAN_TXN_TOPIC_NAME, p->partition_index);
         bool is_stateless = p->start_offset < 0 && (sim_of(d)->stateless_shares >> p->partition_index & 1);
@@ -226,7 +236,7 @@ static void on_lag(void *state, const void *answer)
                   "share partition %d starts at %lld, lag %lld, error %d", p->partition_index,
                   (long long)p->start_offset, (long long)p->lag, p->error_code);
     }
-    if (finished == PLAN_TXN_PARTITIONS)
+    if (finished == PLAN_TXN_PARTITIONS && d->phase == WAITING_FOR_LAG)
         enter(d, READING_LETTERS);
 }
 
@@ -235,9 +245,29 @@ static void ask_for_lag(struct dispatcher *d)
     struct kp_describe_share_group_offsets_request_describe_share_group_offsets_request_group group = {
         .group_id = SLICE_LIT(SIM_SHARE_GROUP), .topics_count = -1};
     struct kp_describe_share_group_offsets_request q = {.groups = &group, .groups_count = 1};
+    d->asked_era = sim_share_era(sim_of(d));
     share_client_ask_coordinator(
         &d->link, (struct wire_request){.api = KP_API_DESCRIBE_SHARE_GROUP_OFFSETS, .version = 1, .body = &q},
         on_lag);
+}
+
+static void on_members(void *state, const void *answer)
+{
+    struct dispatcher *d = state;
+    const struct kp_share_group_describe_response *a = answer;
+    if (!a || (a->groups[0].error_code != KE_NONE && a->groups[0].error_code != KE_GROUP_ID_NOT_FOUND))
+        d->link.coordinator = -1;
+    else if (a->groups[0].members_count == 0 && sim_share_era(sim_of(d)) == 0)
+        sim_of(d)->mirror->has_workers[sim_of(d)->site] = false;
+}
+
+static void ask_for_members(struct dispatcher *d)
+{
+    struct slice group = SLICE_LIT(SIM_SHARE_GROUP);
+    struct kp_share_group_describe_request q = {.group_ids = &group, .group_ids_count = 1};
+    share_client_ask_coordinator(
+        &d->link, (struct wire_request){.api = KP_API_SHARE_GROUP_DESCRIBE, .version = 1, .body = &q},
+        on_members);
 }
 
 // ---- the client
@@ -254,8 +284,8 @@ static bool has_workers(const struct sim_load *l)
 static bool idle(const struct client *c)
 {
     const struct dispatcher *d = c->state;
-    return d->phase == FINISHED ||
-           (c->stopped && (!has_workers(c->load) || !topics_named(&c->topics, PLAN_TXN_TOPIC_NAME)));
+    bool lacks_topic = !sim_of(d)->mirror && !topics_named(&c->topics, PLAN_TXN_TOPIC_NAME);
+    return d->phase == FINISHED || (c->stopped && (!has_workers(c->load) || lacks_topic));
 }
 
 static uint64_t tick(struct client *c)
@@ -263,15 +293,20 @@ static uint64_t tick(struct client *c)
     struct dispatcher *d = c->state;
     if (idle(c) || d->link.answered)
         return client_pause(c);
+    bool writes = sim_share_era(sim_of(d)) != 0;
     if (d->phase == PRODUCING && c->stopped && txn_producers_are_done(c->load))
-        enter(d, READING_LOG);
+        enter(d, writes ? READING_LOG : READING_LETTERS);
     if (client_now_ms(c) >= d->create_ms && !topics_named(&c->topics, SIM_SHARE_DEAD_LETTERS))
         create_dead_letter_topic(d);
     else if (d->phase == WAITING_FOR_LAG)
         ask_for_lag(d);
     else if (d->phase != PRODUCING)
         fetch(d, d->phase == READING_LOG ? PLAN_TXN_TOPIC_NAME : SIM_SHARE_DEAD_LETTERS);
-    else if (!c->stopped)
+    else if (!writes && sim_of(d)->mirror->has_workers[sim_of(d)->site])
+        ask_for_members(d);
+    else if (writes && sim_of(d)->mirror && client_chance(c, ASKS_START_PERCENT))
+        ask_for_lag(d);
+    else if (writes && !c->stopped && !client_rests(c))
         produce(d);
     return d->phase == READING_LOG || d->phase == READING_LETTERS ? ENDING_PAUSE_MS : client_pause(c);
 }
@@ -281,6 +316,7 @@ static void *make(struct client *c)
     struct dispatcher *d = calloc(1, sizeof *d);
     MUST(d != NULL);
     d->link = (struct share_client){.client = c, .coordinator = -1};
+    d->records = c->load->sim->site << 24; // so that no two records are alike
     d->create_ms = client_between(c, 0, c->load->sim->plan->faults_ms / 4);
     return d;
 }

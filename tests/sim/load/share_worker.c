@@ -15,6 +15,7 @@
 #include "core/record/batch.h"
 #include "tests/sim/cluster/replica.h"
 #include "tests/sim/load/share_client.h"
+#include "tests/sim/mirror.h"
 
 #define PARTITIONS PLAN_TXN_PARTITIONS
 #define HELD_MAX 4096     // offsets of a partition; more than a window has
@@ -48,6 +49,7 @@ struct worker {
     struct uuid topic_id;     // as assigned
     uint32_t assigned;        // partitions, as bits
     uint64_t heartbeat_ms;    // when the next one is due
+    uint64_t era;             // in which it has joined
     uint64_t stalled_ms;      // it does nothing until then
     struct session sessions[WIRE_NODES_MAX];
     struct holding held[PARTITIONS];
@@ -61,6 +63,12 @@ struct worker {
 static struct sim *sim_of(const struct worker *w)
 {
     return w->link.client->load->sim;
+}
+
+// Its application has been stopped, since the site has lost the topic.
+static bool is_outdated(const struct worker *w)
+{
+    return w->era != sim_share_era(sim_of(w));
 }
 
 static void end_session(struct worker *w, int node)
@@ -112,6 +120,8 @@ static void heartbeat(struct worker *w)
                                                  .subscribed_topic_names = w->epoch == 0 ? &topic : NULL,
                                                  .subscribed_topic_names_count = w->epoch == 0 ? 1 : -1};
     w->heartbeat_ms = client_now_ms(w->link.client) + SIM_GROUP_HEARTBEAT_MS / 4;
+    if (sim_of(w)->mirror)
+        sim_of(w)->mirror->has_workers[sim_of(w)->site] = true;
     share_client_ask_coordinator(
         &w->link,
         (struct wire_request){
@@ -254,7 +264,7 @@ static void end_exchange(struct worker *w)
 static void on_acknowledged(void *state, const void *answer)
 {
     struct worker *w = state;
-    const struct kp_share_acknowledge_response *a = answer;
+    const struct kp_share_acknowledge_response *a = is_outdated(w) ? NULL : answer;
     if (!a || a->error_code != KE_NONE) {
         lose_session(w, a ? a->error_code : KE_NETWORK_EXCEPTION);
         return;
@@ -366,7 +376,7 @@ static void take_records(struct worker *w, const struct kp_share_fetch_response_
 static void on_fetched(void *state, const void *answer)
 {
     struct worker *w = state;
-    const struct kp_share_fetch_response *a = answer;
+    const struct kp_share_fetch_response *a = is_outdated(w) ? NULL : answer;
     if (!a || a->error_code != KE_NONE) {
         lose_session(w, a ? a->error_code : KE_NETWORK_EXCEPTION);
         return;
@@ -483,6 +493,11 @@ static uint64_t tick(struct client *c)
 {
     struct worker *w = c->state;
     uint64_t now = client_now_ms(c);
+    if (is_outdated(w))
+        die(w);
+    w->era = sim_share_era(sim_of(w));
+    if (w->era == 0)
+        return client_pause(c);
     bool misbehaves = !sim_of(w)->calm && client_between(c, 0, 5000) < c->plan.pace_ms;
     if (misbehaves && client_chance(c, 50)) // also with a request under way
         die(w);
@@ -508,6 +523,7 @@ static void *make(struct client *c)
     struct worker *w = calloc(1, sizeof *w);
     MUST(w != NULL);
     w->link = (struct share_client){.client = c, .coordinator = -1};
+    w->era = sim_share_era(c->load->sim);
     return w;
 }
 

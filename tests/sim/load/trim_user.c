@@ -332,7 +332,7 @@ static void look(struct trim_user *u)
         }
         struct arena arena;
         arena_init(&arena);
-        u->is_synced &= sim_undo_is_synced(image, PLAN_TRIM_TOPIC_NAME);
+        u->is_synced &= sim_undo_is_synced(u->sim, image, PLAN_TRIM_TOPIC_NAME);
         see_losses(u, image, &arena);
         see_events(u, image, &arena);
         follow_events(u, before, image);

@@ -78,8 +78,10 @@ bool sim_undo_lacks_room(const struct sim_node *n)
     return fs->ops->space(fs, "/", &available, &total) != 0 || available < FULL_BYTES;
 }
 
-bool sim_undo_is_synced(const struct image *image, const char *topic)
+bool sim_undo_is_synced(const struct sim *s, const struct image *image, const char *topic)
 {
+    if (s->plan->syncs)
+        return sim_topic_syncs(s, topic);
     return slice_equal_str(
         image_config_value(image, CONFIG_RESOURCE_TOPIC, slice_str(topic), SLICE_LIT("flush.messages")), "1");
 }
@@ -309,7 +311,7 @@ static void look(struct undo_user *u)
             u->next_ms = client_now_ms(u->client) +
                          client_between(u->client, 0, 1U << client_between(u->client, 8, 13));
         u->exists = t != NULL;
-        u->is_synced &= !t || sim_undo_is_synced(image, PLAN_UNDO_TOPIC_NAME);
+        u->is_synced &= !t || sim_undo_is_synced(u->sim, image, PLAN_UNDO_TOPIC_NAME);
         see_losses(u, image, &arena);
         if (u->event >= 0)
             see_event(u, image);

@@ -5,8 +5,9 @@
 
 #include "tests/sim/sim.h"
 
-bool sim_undo_lacks_room(const struct sim_node *n);                    // so that it keeps nothing
-bool sim_undo_is_synced(const struct image *image, const char *topic); // so that a power cut excuses nothing
+bool sim_undo_lacks_room(const struct sim_node *n); // so that it keeps nothing
+bool sim_undo_is_synced(const struct sim *s, const struct image *image,
+                        const char *topic); // so that a power cut excuses nothing
 // An event has gone before its undo. That fails unless a clock excuses it.
 void sim_undo_ended_early(struct sim *s, const char *checker, log_offset event);
 

@@ -97,9 +97,13 @@ bool plan_topic_is_flushed(const struct plan *p, const char *name)
         if (strcmp(name, flushed) == 0)
             return true;
     }
-    if (p->syncs && (name[0] == '_' || strcmp(name, PLAN_GROUP_TOPIC_NAME) == 0 ||
-                     strcmp(name, PLAN_TXN_TOPIC_NAME) == 0))
+    if (p->syncs && name[0] == '_')
         return true;
+    for (int64_t number = PLAN_GROUP_TOPIC; p->syncs && number <= PLAN_UNTRIMMED_TOPIC; number++) {
+        plan_topic_name(p, number, flushed);
+        if (strcmp(name, flushed) == 0)
+            return true;
+    }
     return strcmp(name, PLAN_COPY_TOPIC_NAME) == 0 ||
            (p->seed % 2 == 1 && strcmp(name, PLAN_UNDO_TOPIC_NAME) == 0);
 }

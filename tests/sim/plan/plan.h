@@ -353,7 +353,7 @@ struct plan_filter {
     bool kinds[PLAN_KINDS_COUNT]; // which
     uint64_t faults_ms;           // length; 0: drawn
     bool replicated;              // every plan has replicated topics, instead of every other one
-    plan_features features;       // of every plan; none may exclude another
+    plan_features features;       // of every plan
     bool draws_features;          // each seed draws them instead (plan_features.h)
     bool pauses;                  // a scenario of plan_pauses.h; nothing else applies
     bool slow;                    // a scenario of plan_slow.c; only faults_ms applies

@@ -93,6 +93,12 @@ static int64_t signed_of(struct plan_random *r, uint64_t n)
     return plan_chance(r, 50) ? (int64_t)n : -(int64_t)n;
 }
 
+static bool may_lose_power(const struct plan_maker *m)
+{
+    return m->kinds[PLAN_POWER] || m->kinds[PLAN_CRASH_AT_CALL] || m->kinds[PLAN_RECOVER] || m->p->syncs ||
+           m->p->mirror;
+}
+
 static void draw_numbers(struct plan_maker *m, struct plan_event *e)
 {
     struct plan_random *r = &m->random;
@@ -166,8 +172,10 @@ static void draw_numbers(struct plan_maker *m, struct plan_event *e)
     case PLAN_COPY:
         e->a = (int64_t)plan_between(r, PLAN_COPY_OLDER, PLAN_COPY_KAFKA);
         e->b = (int64_t)plan_between(r, 0, PLAN_COPY_AFTER_KILL | PLAN_COPY_INTO_NEW_TOPIC);
-        if (!m->kinds[PLAN_POWER] && !m->kinds[PLAN_CRASH_AT_CALL] && !p->syncs && plan_chance(r, 70))
+        if (!may_lose_power(m) && plan_chance(r, 70))
             e->b |= PLAN_COPY_UNDECLARED;
+        if (p->tiered) // what a topic has uploaded wins over any copy
+            e->b |= PLAN_COPY_INTO_NEW_TOPIC;
         break;
     case PLAN_STORE_ERROR:
     case PLAN_STORE_UNMOUNTED:
@@ -288,8 +296,7 @@ static void add_kind(struct plan_maker *m, enum plan_kind kind)
 static bool needs_repair(enum plan_kind k)
 {
     return k == PLAN_WIPE || k == PLAN_RESTORE_OLD || k == PLAN_VOTER_DAMAGE || k == PLAN_DAMAGE ||
-           k == PLAN_CLONE || k == PLAN_RECOVER || k == PLAN_UNREGISTER || k == PLAN_VOTER_ADD ||
-           k == PLAN_VOTER_REMOVE;
+           k == PLAN_CLONE || k == PLAN_UNREGISTER || k == PLAN_VOTER_ADD || k == PLAN_VOTER_REMOVE;
 }
 
 static bool makes_sense(const struct plan *p, enum plan_kind k)
@@ -308,10 +315,8 @@ static bool makes_sense(const struct plan *p, enum plan_kind k)
         return p->dynamic && p->controllers + p->observers > 1;
     case PLAN_CLONE:
         return p->brokers > 0 && !p->tiered && !p->mirror;
-    case PLAN_RECOVER:
-        return !p->mirror;
-    case PLAN_COPY:
-        return !p->mirror && !p->tiered && !p->mistakes && p->clients_count < PLAN_CLIENTS_MAX;
+    case PLAN_COPY: // its client needs a place on its site
+        return p->mirror || p->clients_count < PLAN_CLIENTS_MAX;
     case PLAN_MISTAKE:
     case PLAN_DEMOTE:
     case PLAN_SITE_LINK: // plan_mistakes.c, plan_slow.c and plan_mirror.c draw these

@@ -12,59 +12,17 @@ static const char *const words[PLAN_FEATURES_COUNT] = {
     [PLAN_MIRRORED] = "mirror",  [PLAN_MISTAKES] = "mistakes", [PLAN_SYNCED] = "synced",
     [PLAN_RECOVERS] = "recover", [PLAN_COPIES] = "copy"};
 
-// What the simulator cannot run together. The product can.
-static const enum plan_feature exclusions[][2] = {
-    // A mirror plan has clients and an operator of its own, and both its quorums last.
-    {PLAN_MIRRORED, PLAN_SHARE},
-    {PLAN_MIRRORED, PLAN_MISTAKES},
-    {PLAN_MIRRORED, PLAN_SYNCED},
-    {PLAN_MIRRORED, PLAN_RECOVERS},
-    {PLAN_MIRRORED, PLAN_COPIES},
-    // An operator who follows only health restores nothing, and forces elections that lose synced records.
-    {PLAN_MISTAKES, PLAN_SYNCED},
-    {PLAN_MISTAKES, PLAN_RECOVERS},
-    {PLAN_MISTAKES, PLAN_COPIES},
-    // The files of a copy must be all that its partition has.
-    {PLAN_COPIES, PLAN_TIERED},
-    {PLAN_COPIES, PLAN_RECOVERS},
-};
-
 const char *plan_feature_word(enum plan_feature feature)
 {
     return words[feature];
 }
 
-bool plan_features_exclude(enum plan_feature a, enum plan_feature b)
-{
-    for (size_t i = 0; i < sizeof exclusions / sizeof *exclusions; i++)
-        if ((exclusions[i][0] == a && exclusions[i][1] == b) ||
-            (exclusions[i][0] == b && exclusions[i][1] == a))
-            return true;
-    return false;
-}
-
-static bool fits(plan_features set, enum plan_feature feature)
-{
-    for (enum plan_feature other = 0; other < PLAN_FEATURES_COUNT; other++)
-        if (plan_features_have(set, other) && plan_features_exclude(feature, other))
-            return false;
-    return true;
-}
-
 plan_features plan_draw_features(uint64_t seed)
 {
-    enum plan_feature order[PLAN_FEATURES_COUNT] = {0};
-    struct plan_random r = plan_random_make(seed, "order of features");
-    for (enum plan_feature feature = 0; feature < PLAN_FEATURES_COUNT; feature++) {
-        uint64_t place = plan_between(&r, 0, feature);
-        order[feature] = order[place];
-        order[place] = feature;
-    }
     plan_features set = 0;
-    r = plan_random_make(seed, "features");
-    for (size_t i = 0; i < PLAN_FEATURES_COUNT; i++)
-        if (plan_chance(&r, FEATURE_PERCENT) && fits(set, order[i]))
-            set |= plan_feature_bit(order[i]);
+    struct plan_random r = plan_random_make(seed, "features");
+    for (enum plan_feature feature = 0; feature < PLAN_FEATURES_COUNT; feature++)
+        set |= plan_chance(&r, FEATURE_PERCENT) ? plan_feature_bit(feature) : 0;
     return set;
 }
 

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// The features that a plan can combine: which of them exclude each other, and which a seed draws.
+// The features that a plan can combine, and which of them a seed draws.
 #ifndef KRAFT_SIM_PLAN_FEATURES_H
 #define KRAFT_SIM_PLAN_FEATURES_H
 
 #include "tests/sim/plan/plan.h"
 
 const char *plan_feature_word(enum plan_feature feature); // as in its option, or after --fault
-bool plan_features_exclude(enum plan_feature a, enum plan_feature b);
-// Each has the same chance, whatever the others. Of two that exclude each other, a drawn one stays.
+// Each has the same chance, whatever the others.
 plan_features plan_draw_features(uint64_t seed);
 plan_features plan_features_of(const struct plan *p);
 // A kind that the filter names although its plans never have it; -1 none.

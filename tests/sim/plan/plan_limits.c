@@ -66,8 +66,7 @@ static const char *pair_broken(const struct plan *p, const struct plan_event *se
 static bool loses_files(const struct plan *p)
 {
     return plan_has_event(p, PLAN_WIPE) || plan_has_event(p, PLAN_RESTORE_OLD) ||
-           plan_has_event(p, PLAN_READ_ROT) || plan_has_event(p, PLAN_DAMAGE) ||
-           plan_has_event(p, PLAN_RECOVER);
+           plan_has_event(p, PLAN_READ_ROT) || plan_has_event(p, PLAN_DAMAGE);
 }
 
 const char *plan_limits_broken(const struct plan *p, ssize_t *event)

@@ -8,6 +8,11 @@
 
 #define KEEPS_PROMISES_PERCENT 75
 
+static bool wants(const struct plan_filter *f, enum plan_feature feature)
+{
+    return plan_features_have(f->features, feature);
+}
+
 // One of a list of weights, by index.
 static unsigned weighted(struct plan_random *r, const uint8_t *weights, unsigned count)
 {
@@ -161,6 +166,21 @@ static void draw_transactions(struct plan *p, struct plan_random *r)
     }
 }
 
+static void draw_share_clients(struct plan *p, struct plan_random *r, unsigned site, uint64_t workers_max)
+{
+    struct plan_client *c = &p->clients[p->clients_count];
+    draw_client(p, r, PLAN_SHARE_DISPATCHER);
+    c->site = site;
+    c->pace_ms = (uint32_t)plan_scaled(r, 60, 300);
+    c->batch = (uint32_t)plan_between(r, 4, 30);
+    for (uint64_t left = plan_between(r, 2, workers_max); left > 0; left--) {
+        draw_client(p, r, PLAN_SHARE_WORKER);
+        (++c)->site = site;
+        c->pace_ms = (uint32_t)plan_scaled(r, 15, 60);
+        c->batch = (uint32_t)plan_between(r, 5, 60);
+    }
+}
+
 // Transactions, a dispatcher and two to four workers. They replace all other clients but the first two.
 static void draw_share_group(struct plan *p, struct plan_random *r)
 {
@@ -170,14 +190,7 @@ static void draw_share_group(struct plan *p, struct plan_random *r)
     if (plan_chance(r, 30))
         draw_group(p, r);
     draw_transactions(p, r);
-    draw_client(p, r, PLAN_SHARE_DISPATCHER);
-    p->clients[p->clients_count - 1].pace_ms = (uint32_t)plan_scaled(r, 60, 300);
-    p->clients[p->clients_count - 1].batch = (uint32_t)plan_between(r, 4, 30);
-    for (uint64_t left = plan_between(r, 2, 4); left > 0; left--) {
-        draw_client(p, r, PLAN_SHARE_WORKER);
-        p->clients[p->clients_count - 1].pace_ms = (uint32_t)plan_scaled(r, 15, 60);
-        p->clients[p->clients_count - 1].batch = (uint32_t)plan_between(r, 5, 60);
-    }
+    draw_share_clients(p, r, 0, 4);
 }
 
 // Segments roll and leave the disks within seconds, so that most faults meet an upload or a remote read.
@@ -218,23 +231,25 @@ static void drain_one_broker(struct plan *p)
     }
 }
 
-// Two small clusters with the same kinds of clients.
-static void draw_mirror(struct plan *p, struct plan_random *r)
+// Two small clusters with the same kinds of clients. A share group takes the places of the plain producers.
+static void draw_mirror(struct plan *p, struct plan_random *r, bool has_voters_apart)
 {
+    bool shares = plan_has_share_group(p);
     p->mirror = true;
     p->observers = 0;
-    p->combined = plan_chance(r, 60);
-    p->controllers = p->combined || plan_chance(r, 40) ? 3 : 1;
+    p->combined = plan_chance(r, 60) && !has_voters_apart;
+    p->controllers = p->combined || plan_chance(r, 40) || p->mistakes ? 3 : 1;
     p->brokers = (p->combined ? 0 : 3) + plan_chance(r, 30);
     p->topics = (uint32_t)plan_between(r, 1, 3);
     p->flushed_topics = (uint32_t)plan_between(r, 0, 1);
     p->transaction_version = plan_chance(r, 80) ? 2 : 0;
-    p->purge_ms = plan_chance(r, 50) && !p->tiered ? (uint32_t)plan_scaled(r, 1000, 30000) : 0;
+    p->purge_ms = plan_chance(r, 50) && !p->tiered && !shares ? (uint32_t)plan_scaled(r, 1000, 30000) : 0;
     p->keeps = plan_chance(r, 20);
     p->throttle = plan_chance(r, 15) ? (uint32_t)plan_scaled(r, 512 << 10, 4 << 20) : 0;
     p->clients_count = 0;
     for (unsigned site = 0; site < 2; site++) {
-        draw_paced_client(p, r, PLAN_PRODUCER, site, 100);
+        if (!shares)
+            draw_paced_client(p, r, PLAN_PRODUCER, site, 100);
         draw_paced_client(p, r, PLAN_IDEMPOTENT_PRODUCER, site, 30);
         // It runs on over a switch. A partition remembers all of its few batches, so a namesake's would be
         // retries.
@@ -243,18 +258,21 @@ static void draw_mirror(struct plan *p, struct plan_random *r)
         draw_paced_client(p, r, PLAN_CONSUMER, site, 100);
         draw_paced_client(p, r, plan_chance(r, 70) ? PLAN_TXN_PRODUCER : PLAN_TXN_PRODUCER_V1, site, 20);
         draw_paced_client(p, r, PLAN_TXN_CONSUMER, site, 40);
+        if (shares)
+            draw_share_clients(p, r, site, 2);
     }
-    if (plan_chance(r, 50))
+    if (plan_chance(r, 50) && !shares)
         draw_paced_client(p, r, PLAN_TXN_PRODUCER, 0, 20);
 }
 
 // Most plans have every kind of client. The topics that are not flushed change their flush.messages.
-static void draw_syncing(struct plan *p, struct plan_random *r)
+static void draw_syncing(struct plan *p, struct plan_random *r, const struct plan_filter *f)
 {
     p->syncs = true;
-    p->proves = p->seed % 4 == 0;
+    p->proves = p->seed % 4 == 0 && !p->mistakes && !wants(f, PLAN_RECOVERS) && !wants(f, PLAN_COPIES);
     p->flushed_topics = p->flushed_topics > 0 ? p->flushed_topics : 1;
-    if (!p->tiered && !plan_has_share_group(p) && plan_chance(r, 40)) {
+    bool is_own_mode = !f->draws_features && f->features == plan_feature_bit(PLAN_SYNCED);
+    if (is_own_mode && plan_chance(r, 40)) {
         if (plan_chance(r, 50))
             draw_tiering(p, r);
         else
@@ -263,7 +281,7 @@ static void draw_syncing(struct plan *p, struct plan_random *r)
     if (!plan_is_replicated(p))
         return;
     p->min_isr = p->min_isr > 1 ? p->min_isr : 2;
-    if (!plan_has_group(p) && p->clients_count + 4 <= PLAN_CLIENTS_MAX)
+    if (!p->mirror && !plan_has_group(p) && p->clients_count + 4 <= PLAN_CLIENTS_MAX)
         draw_group(p, r);
     if (!plan_has_transactions(p) && p->clients_count + 4 <= PLAN_CLIENTS_MAX)
         draw_transactions(p, r);
@@ -314,11 +332,6 @@ static void take_back_what_breaks_promises(struct plan *p)
         p->flushed_topics = p->topics;
 }
 
-static bool wants(const struct plan_filter *f, enum plan_feature feature)
-{
-    return plan_features_have(f->features, feature);
-}
-
 static void make(struct plan *p, uint64_t seed, const struct plan_filter *f)
 {
     plan_init(p);
@@ -337,8 +350,9 @@ static void make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     r = plan_random_make(seed, "nodes");
     draw_nodes(p, &r);
     // All voters may lose their power or their disks, so they must have no partitions.
-    if (p->keeps_promises && p->combined &&
-        (f->break_limits || f->kinds[PLAN_RECOVER] || wants(f, PLAN_RECOVERS))) {
+    bool has_voters_apart =
+        p->keeps_promises && (f->break_limits || f->kinds[PLAN_RECOVER] || wants(f, PLAN_RECOVERS));
+    if (has_voters_apart && p->combined) {
         p->combined = false;
         p->brokers++;
     }
@@ -378,10 +392,10 @@ static void make(struct plan *p, uint64_t seed, const struct plan_filter *f)
         draw_share_group(p, &r);
     r = plan_random_make(seed, "mirror");
     if (wants(f, PLAN_MIRRORED))
-        draw_mirror(p, &r);
+        draw_mirror(p, &r, has_voters_apart);
     r = plan_random_make(seed, "syncing");
     if (wants(f, PLAN_SYNCED))
-        draw_syncing(p, &r);
+        draw_syncing(p, &r, f);
     r = plan_random_make(seed, "epochs");
     draw_epochs(p, &r);
     r = plan_random_make(seed, "producer habits");

@@ -86,7 +86,7 @@ static void add_step(struct plan_maker *m, unsigned site, uint64_t at, enum plan
 static void add_site_down(struct plan_maker *m, unsigned site, uint64_t at, uint64_t for_ms)
 {
     static const enum plan_kind kinds[] = {PLAN_CRASH, PLAN_POWER, PLAN_RESTORE_OLD};
-    enum plan_kind kind = kinds[between(m, 0, 2)];
+    enum plan_kind kind = kinds[between(m, 0, plan_keeps_its_disks(m->p) || m->p->mistakes ? 1 : 2)];
     int64_t age_ms = (int64_t)plan_scaled(&m->random, 500, 4000);
     for (int node = 0; node < (int)plan_nodes(m->p); node++) {
         struct plan_event e = {.kind = kind, .at_ms = at, .for_ms = for_ms, .node = node};

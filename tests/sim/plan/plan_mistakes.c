@@ -48,7 +48,7 @@ static void wipe_the_wrong_disk(struct mistake *x)
 {
     x->node = (int)plan_nodes(x->maker->p) - 1;
     step(x, PLAN_STOP, broker_after(x, 1), 0, 0);
-    if (!plan_is_controller(x->maker->p, x->node))
+    if (!plan_is_controller(x->maker->p, x->node) && !plan_keeps_its_disks(x->maker->p))
         step(x, PLAN_WIPE, x->node, STEP_MS, 0);
 }
 

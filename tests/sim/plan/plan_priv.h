@@ -24,6 +24,12 @@ struct plan_maker {
 void plan_maker_add(struct plan_maker *m, const struct plan_event *e); // drops it where there are too many
 int plan_maker_node(struct plan_maker *m);                             // any
 int plan_maker_broker(struct plan_maker *m);                           // any broker
+// Whether no disk may be wiped or put back. That would excuse the loss of synced records, and plan_limits.c
+// would remove every recovery and restore from the plan.
+static inline bool plan_keeps_its_disks(const struct plan *p)
+{
+    return p->syncs || plan_has_event(p, PLAN_RECOVER) || plan_has_event(p, PLAN_COPY);
+}
 // Faults that come together on purpose (plan_combined.c).
 void plan_make_combined(struct plan_maker *m);
 // Power cuts of a whole cluster that syncs (plan_synced.c).

@@ -87,7 +87,7 @@ void plan_make_synced(struct plan_maker *m)
         at = next;
     }
     change_flushes(m);
-    if (plan_chance(&m->random, 30)) {
+    if (plan_chance(&m->random, 30) && !m->p->mirror) { // the peace would have to last on both sites
         m->p->syncs_from_ms = 2 * SET_AT_MS;
         sync_later(m);
     }

@@ -17,7 +17,7 @@ static const struct image *image_of(struct run *r)
     return sim_node_image(sim_cluster_active(r->sim.cluster));
 }
 
-static void start(struct run *r, struct sim_node *n)
+void run_start_forgotten(struct run *r, struct sim_node *n)
 {
     struct run_node *x = run_node_of(r, n);
     if (!x->forgotten || n->booted)
@@ -29,13 +29,13 @@ static void start(struct run *r, struct sim_node *n)
 
 static void start_node(struct run *r, const struct problem_subject *s)
 {
-    start(r, sim_broker(&r->sim, s->node));
+    run_start_forgotten(r, sim_broker(&r->sim, s->node));
 }
 
 static void start_voters(struct run *r, const struct problem_subject *s)
 {
     for (unsigned i = 0; i < r->sim.plan->controllers; i++)
-        start(r, sim_cluster_node(r->sim.cluster, i));
+        run_start_forgotten(r, sim_cluster_node(r->sim.cluster, i));
 }
 
 // After a power cut, a new process can wait for a whole session of the registered one.
@@ -52,7 +52,7 @@ static bool start_replicas(struct run *r, const struct image_partition *p)
     for (int32_t i = 0; i < p->replicas_count; i++) {
         const struct image_broker *b = image_broker(image_of(r), partition_replicas(p)[i]);
         if (!image_broker_active(b))
-            start(r, sim_broker(&r->sim, partition_replicas(p)[i]));
+            run_start_forgotten(r, sim_broker(&r->sim, partition_replicas(p)[i]));
         available &= image_broker_active(b) && is_registered(sim_broker(&r->sim, b->id), b) &&
                      (unsigned)b->log_dirs_count == sim_broker(&r->sim, b->id)->dirs_count;
     }
@@ -184,13 +184,14 @@ static const struct {
     [PROBLEM_BROKER_UNREACHABLE] = {"check its process", start_node},
     [PROBLEM_VOTER_BEHIND] = {"start it", start_node},
     [PROBLEM_CONTROLLER_WITHOUT_VOTE] = {"quorum add", add_voter},
+    [PROBLEM_TOO_FEW_VOTERS] = {"quorum add", add_voter},
     [PROBLEM_AUTOPILOT_PAUSED] = {"autopilot resume", resume_autopilot},
     [PROBLEM_CLOCK_AHEAD] = {"set the clocks right", set_clocks},
     [PROBLEM_TINY_THROTTLE] = {"remove its replication throttle", remove_throttle},
     [PROBLEM_CLEANUP_PAUSED] = {"cleanup resume", resume_cleanup},
 };
 
-void run_follow_advice(struct run *r)
+void run_follow_advice(struct run *r, enum run_advice which)
 {
     if (!r->faults_over)
         r->leaderless_ms = run_now_ms(r);
@@ -206,7 +207,7 @@ void run_follow_advice(struct run *r)
         offline |= problem == PROBLEM_OFFLINE_PARTITIONS;
         if (!r->sim.plan->mistakes && !run_truth_is_due(r, f))
             continue;
-        if (f->subject.mirror.len > 0)
+        if (f->subject.mirror.len > 0 && which == RUN_ALL_ADVICE && run_truth_is_due(r, f))
             run_follow_mirror_advice(r, f);
         if (!actions[problem].follow)
             continue;

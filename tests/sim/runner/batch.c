@@ -211,16 +211,13 @@ static void print_pairs(const struct batch *b, FILE *to)
         any += b->met[one][one];
     if (any == 0)
         return;
-    fprintf(to, "runs in which two features met (-: they exclude each other):\n  %-9s", "");
+    fprintf(to, "runs in which two features met:\n  %-9s", "");
     for (enum plan_feature other = 0; other < PLAN_FEATURES_COUNT; other++)
         fprintf(to, " %9s", plan_feature_word(other));
     for (enum plan_feature one = 0; one < PLAN_FEATURES_COUNT; one++) {
         fprintf(to, "\n  %-9s", plan_feature_word(one));
         for (enum plan_feature other = 0; other <= one; other++)
-            if (b->met[one][other] == 0 && plan_features_exclude(one, other))
-                fprintf(to, " %9s", "-");
-            else
-                fprintf(to, " %9" PRIu64, b->met[one][other]);
+            fprintf(to, " %9" PRIu64, b->met[one][other]);
     }
     fputc('\n', to);
 }

@@ -2,11 +2,13 @@
 // The operator restores a partition: it stops every replica, and gives each the same copy of the files.
 #include <stdlib.h>
 #include "core/base/assert.h"
+#include "core/controller/loss/losses.h"
 #include "core/record/batch.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/log/log_files.h"
 #include "tests/sim/check/disk_log.h"
 #include "tests/sim/check/reference.h"
+#include "tests/sim/check/remote_log.h"
 #include "tests/sim/cluster/format.h"
 #include "tests/sim/cluster/replica.h"
 #include "tests/sim/copies.h"
@@ -33,6 +35,8 @@ struct run_copies {
     struct copied_file *chosen;               // for the restore that is under way
     const struct plan_event *event;           // of it; NULL: there is none
     struct uuid to_delete;                    // the topic that it deletes first
+    bool has_killed;                          // a restore has, and such a broker may not have started since
+    int64_t judged_loss;                      // the id of the last one that a forced election has caused
     uint64_t until_ms, asked_ms, backup_ms;
 };
 
@@ -218,13 +222,15 @@ static bool has_its_only_gap_before_the_last_batch(const struct sim_copies *book
 // After a crash, a copy that is not declared can look like the broker's own files. These may hold deleted
 // records, which must stay deleted. And no checksum covers a batch's base offset, so a gap before the last
 // batch of an otherwise dense log is what a damaged one looks like.
-static void excuse_undeclared(struct run *r)
+static void excuse_undeclared(struct run *r, bool undoes_unused_copy)
 {
     struct sim_copies *book = &r->copies->book;
     const struct plan *plan = r->sim.plan;
     int64_t way = r->copies->event->b;
-    bool crashes = (way & PLAN_COPY_AFTER_KILL) || plan_has_event(plan, PLAN_CRASH);
-    if (!(way & PLAN_COPY_UNDECLARED) || !crashes)
+    r->copies->has_killed |= (way & PLAN_COPY_AFTER_KILL) != 0;
+    bool crashes = r->copies->has_killed || plan_has_event(plan, PLAN_CRASH);
+    book->may_pass_for_own = (way & PLAN_COPY_UNDECLARED) && (crashes || undoes_unused_copy);
+    if (!book->may_pass_for_own)
         return;
     if (has_its_only_gap_before_the_last_batch(book) && sim_excused(&r->sim, EXCUSE_UNDECLARED_COPY))
         book->restored = --book->count;
@@ -251,7 +257,8 @@ static bool stop_replicas(struct run *r, const struct image_partition *p)
 
 static void end_restore(struct run *r)
 {
-    for (unsigned i = 0; i < sim_cluster_count(r->sim.cluster); i++) {
+    // A restore has waited for a recovery that is open, and the nodes that are held are the recovery's.
+    for (unsigned i = 0; i < sim_cluster_count(r->sim.cluster) && !run_recovery_is_open(r); i++) {
         struct sim_node *n = sim_cluster_node(r->sim.cluster, i);
         if (run_node_of(r, n)->held)
             run_restart_after(r, n, plan_between(&r->random, 0, 500));
@@ -268,8 +275,11 @@ static void restore(struct run *r, const struct image_partition *p)
     c->displaced = take_files(r, sim_broker(&r->sim, partition_replicas(p)[0]));
     for (int32_t i = 0; i < p->replicas_count; i++)
         put_files(r, sim_broker(&r->sim, partition_replicas(p)[i]), c->chosen);
+    // Brokers that have not loaded the last copy get their own files back.
+    bool undoes_unused_copy =
+        c->event->a == PLAN_COPY_NEWER && c->book.restored > 0 && c->book.count == c->book.restored;
     owe_files(&c->book, c->chosen);
-    excuse_undeclared(r);
+    excuse_undeclared(r, undoes_unused_copy);
     c->book.epoch = p->epoch;
     r->sim.counts[PLAN_COPY]++;
     sim_note(&r->sim, &(struct sim_note){.kind = NOTE_FAULT, .client = -1, .event = c->event});
@@ -335,6 +345,64 @@ static void follow_topic(struct run_copies *c, const struct image_topic *t)
     c->asked_ms = 0;
 }
 
+// The index of the first owed batch that neither the broker nor the tier has, or the number of all.
+static unsigned first_lacking(struct run *r, const struct sim_node *n)
+{
+    const struct sim_copies *book = r->sim.copies;
+    struct disk_log_cursor cursor = {0};
+    struct remote_log remote;
+    char dir[PATH_BYTES];
+    directory_on(r, n, dir);
+    remote_log_open(&remote, &r->sim, book->topic_id, 0);
+    unsigned i = book->trimmed;
+    for (; i < book->count; i++) {
+        struct slice batch =
+            disk_log_find(world_host_disk(n->host), dir, book->owed[i].offset, false, &cursor);
+        if (slice_is_null(batch))
+            batch = remote_log_find(&remote, book->owed[i].offset);
+        if (slice_is_null(batch) || batch_crc(batch.data) != book->owed[i].crc)
+            break;
+    }
+    remote_log_close(&remote);
+    return i;
+}
+
+// A listed loss by an unclean election, whose id is 0 if there is none that is still to be judged.
+static struct record_loss new_forced_election(struct run *r)
+{
+    struct record_loss found = {0};
+    struct arena arena;
+    arena_init(&arena);
+    int32_t count = 0;
+    const struct record_loss *losses = losses_list(committed(r), &arena, &count);
+    for (int32_t i = 0; i < count; i++)
+        if (uuid_equal(losses[i].topic_id, r->sim.copies->topic_id) &&
+            losses[i].id > r->copies->judged_loss && slice_equal_str(losses[i].cause, LOSS_UNCLEAN_ELECTION))
+            found = (struct record_loss){.id = losses[i].id, .broker = losses[i].broker};
+    arena_fini(&arena);
+    return found;
+}
+
+// Only the operator of --mistakes forces an election. What that leader lacks is owed no more.
+static void judge_elections(struct run *r, const struct image_partition *p)
+{
+    struct sim_copies *book = r->sim.copies;
+    bool may_force = r->sim.counts[PLAN_ELECT] > 0 && !r->sim.plan->keeps_promises;
+    struct record_loss loss = may_force ? new_forced_election(r) : (struct record_loss){0};
+    book->paused |= loss.id != 0;
+    if (loss.id != 0 && book->asking)
+        return;
+    book->judged_epoch = p->epoch;
+    if (loss.id == 0 || !sim_excused(&r->sim, EXCUSE_LEADER_LACKS))
+        return;
+    r->copies->judged_loss = loss.id;
+    unsigned kept = first_lacking(r, sim_broker(&r->sim, loss.broker));
+    book->count = kept > book->trimmed ? kept : 0;
+    book->served = book->trimmed = book->count > 0 ? book->trimmed : 0;
+    book->restored = book->restored < book->count ? book->restored : book->count;
+    book->epoch = p->epoch;
+}
+
 static void on_look(struct run *r, void *data, uint64_t number)
 {
     struct run_copies *c = r->copies;
@@ -346,6 +414,8 @@ static void on_look(struct run *r, void *data, uint64_t number)
     const struct image_topic *t = topic_of(r);
     c->book.paused = c->event != NULL;
     follow_topic(c, t);
+    if (t && r->sim.plan->mistakes)
+        judge_elections(r, topic_partition(t, 0));
     if (c->book.paused && c->book.asking)
         return;
     if (!t)
@@ -354,7 +424,7 @@ static void on_look(struct run *r, void *data, uint64_t number)
         back_up(r, topic_partition(t, 0));
     else if (uuid_equal(topic_id(t), c->to_delete))
         operate(r, PLAN_TOPIC_DELETE);
-    else if (stop_replicas(r, topic_partition(t, 0)))
+    else if (!run_recovery_is_open(r) && stop_replicas(r, topic_partition(t, 0)))
         restore(r, topic_partition(t, 0));
 }
 
@@ -365,6 +435,7 @@ void run_copies_begin(struct run *r)
     r->copies = calloc(1, sizeof *r->copies);
     MUST(r->copies != NULL);
     r->sim.copies = &r->copies->book;
+    r->sim.copies->judged_epoch = INT32_MAX;
     run_after(r, LOOK_MS, on_look, NULL, 0);
 }
 
@@ -376,21 +447,27 @@ void run_copies_check_replicas(struct run *r)
     const struct image_partition *p = t ? topic_partition(t, 0) : NULL;
     for (int32_t i = 0; p && i < p->isr_count; i++) {
         const struct sim_node *n = sim_broker(&r->sim, partition_isr(p)[i]);
-        struct disk_log_cursor cursor = {0};
-        char dir[PATH_BYTES];
-        directory_on(r, n, dir);
-        for (const struct owed_batch *b = book->owed + book->trimmed; b < book->owed + book->count; b++) {
-            struct slice batch = disk_log_find(world_host_disk(n->host), dir, b->offset, false, &cursor);
-            if (slice_is_null(batch) || batch_crc(batch.data) != b->crc)
-                sim_fail(&r->sim, COPIES_CHECKER, "n%u is in sync, but lacks the batch at offset %lld",
-                         n->index, (long long)b->offset);
-        }
+        unsigned lacking = first_lacking(r, n);
+        if (lacking < book->count)
+            sim_fail(&r->sim, COPIES_CHECKER, "n%u is in sync, but lacks the batch at offset %lld", n->index,
+                     (long long)book->owed[lacking].offset);
     }
+}
+
+void run_copies_accept(struct run *r)
+{
+    if (r->sim.counts[PLAN_COPY] > 0)
+        sim_load_confirm_restores(r->sim.load, PLAN_COPY_TOPIC_NAME, image_offset(committed(r)));
 }
 
 bool run_copies_have_replaced(const struct run *r, const struct ledger_partition *p)
 {
     return r->copies && r->copies->book.restored > 0 && uuid_equal(r->copies->book.topic_id, p->topic_id);
+}
+
+bool run_restore_is_open(const struct run *r)
+{
+    return r->copies && r->copies->event;
 }
 
 void run_copies_free(struct run *r)

@@ -263,13 +263,6 @@ static void refuse_dropped(const struct options *o, int argc, char **argv)
         for (int k = 1; k < argc; k++)
             refuse_conflict(argv[i], argv[k]);
     struct plan_filter f = o->filter;
-    for (enum plan_feature one = 0; one < PLAN_FEATURES_COUNT; one++)
-        for (enum plan_feature other = one; other < PLAN_FEATURES_COUNT; other++)
-            if (plan_features_have(f.features, one) && plan_features_have(f.features, other) &&
-                plan_features_exclude(one, other))
-                refuse("--%s cannot go with --%s", plan_feature_word(one), plan_feature_word(other));
-    if (o->named[PLAN_RECOVER] && o->named[PLAN_COPY] && plan_features_exclude(PLAN_RECOVERS, PLAN_COPIES))
-        refuse("the fault 'copy' cannot go with 'recover'");
     memcpy(f.kinds, o->named, sizeof f.kinds);
     int kind = plan_filter_dropped_kind(&f);
     if (kind >= 0)

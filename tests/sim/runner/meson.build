@@ -7,8 +7,7 @@ sim_runner_dep = declare_dependency(link_with: sim_runner_lib, include_directori
   dependencies: [sim_cluster_dep, sim_check_dep, sim_load_dep, plan_dep])
 sim_run = executable('sim_run', 'main.c', include_directories: root_inc, dependencies: [sim_runner_dep])
 test('sim seeds', sim_run, args: ['--plain', '--seeds', '8', '--first', '1', '--quiet'], suite: 'quick', timeout: 120)
-foreach dropped : [['--mirror', '--share'], ['--break', '--tiered'], ['--tiered', '--fault', 'copy'], ['--fault', 'copy,recover'],
-    ['--pauses', '--faults-ms', '9000']]
+foreach dropped : [['--break', '--tiered'], ['--tiered', '--fault', 'clone'], ['--pauses', '--faults-ms', '9000']]
   test('sim refuses ' + ' '.join(dropped), sim_run, args: dropped + ['--write-plan'], suite: 'quick', should_fail: true)
 endforeach
 corpus = meson.project_source_root() / 'tests/sim/corpus'

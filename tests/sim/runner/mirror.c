@@ -7,6 +7,7 @@
 #include "core/base/assert.h"
 #include "tests/sim/cluster/replica.h"
 #include "tests/sim/runner/mirror_operator.h"
+#include "tests/sim/share.h"
 
 #define LOOK_MS 20 // between two looks at the goal
 #define ASK_MS 400 // between two requests for it
@@ -54,7 +55,7 @@ static const struct image_topic *topic_in_the_way(struct sim *s)
             return p.topic;
     for (const struct image_topic *t = image_topic_next(source, NULL); t; t = image_topic_next(source, t)) {
         const struct image_topic *here = image_topic_named(sim_committed(s), topic_name(t));
-        if (topic_name(t).data[0] != '_' && here && !is_copy_of(s, t) && !is_copy_of(s->peer, here))
+        if (sim_mirror_selects(topic_name(t)) && here && !is_copy_of(s, t) && !is_copy_of(s->peer, here))
             return here;
     }
     return NULL;
@@ -132,6 +133,11 @@ bool operator_clear_the_way(struct operator_state *o)
     return false;
 }
 
+bool operator_awaits_workers(struct sim *copy)
+{
+    return copy->mirror->has_workers[copy->site] && sim_share_era(copy) == 0;
+}
+
 static bool is_in_drill(struct sim *s)
 {
     for (struct mirror_pair p = {.sim = s}; mirror_pair_next(&p);)
@@ -174,7 +180,8 @@ static bool promote(struct operator_state *o)
         return operator_clear_the_way(o);
     if (o->step->a == PLAN_MIRROR_PROMOTE && run_now_ms(o->sites[0]) >= o->since_ms + o->step->for_ms)
         m->writers[o->source->site] = WRITERS_NONE;
-    return state == MIRROR_MIRRORING && operator_ask(o, o->copy, MIRROR_PROMOTE);
+    return state == MIRROR_MIRRORING && !operator_awaits_workers(o->copy) &&
+           operator_ask(o, o->copy, MIRROR_PROMOTE);
 }
 
 // A failback mirror that has never reached its source fences nothing, and no promotion waits for it. The
@@ -349,7 +356,7 @@ static const char *uncopied(struct operator_state *o, struct sim *s)
     const struct image *source = sim_committed(s->peer);
     for (const struct image_topic *t = image_topic_next(source, NULL); t; t = image_topic_next(source, t)) {
         const struct image_topic *copy = image_topic_named(sim_committed(s), topic_name(t));
-        if (topic_name(t).data[0] == '_' ||
+        if (!sim_mirror_selects(topic_name(t)) ||
             (copy && (!is_copy_of(s, t) || topic_partition_count(copy) >= topic_partition_count(t))))
             continue;
         (void)snprintf(o->open, sizeof o->open, "site %u lacks partitions of " SLICE_FMT, s->site,

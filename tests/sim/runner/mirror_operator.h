@@ -54,6 +54,8 @@ int operator_state_of(const struct sim *s); // of the site's newest mirror; -1 n
 bool operator_ask(struct operator_state *o, struct sim *s, enum mirror_action action);
 bool operator_force(struct operator_state *o, struct sim *s); // the same
 bool operator_cannot_catch_up(struct sim *s);
+// A group with members gets no offsets, so a planned switch waits until those of the last era have timed out.
+bool operator_awaits_workers(struct sim *copy);
 // Whether the old source has adopted all that was copied from it, and either rests or has been cut.
 // Deletes the topic that keeps the copy from catching up. Beyond the promises, it promotes by force instead.
 bool operator_clear_the_way(struct operator_state *o);

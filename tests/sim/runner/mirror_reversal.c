@@ -99,7 +99,7 @@ static bool run_switch(struct operator_state *o)
     if (r->id < 0 && operator_state_of(o->copy) != MIRROR_PROMOTED && operator_cannot_catch_up(o->copy))
         return operator_clear_the_way(o);
     if (r->id < 0)
-        return operator_ask(o, o->copy, MIRROR_TAKE);
+        return !operator_awaits_workers(o->copy) && operator_ask(o, o->copy, MIRROR_TAKE);
     r->told |= give.kind == SWITCH_GIVE && give.id == r->id;
     if (!r->told && is_switching(o->copy) && interruption_of(o) != PLAN_SOURCE_IS_NOT_TOLD)
         (void)operator_ask(o, o->source, MIRROR_GIVE);

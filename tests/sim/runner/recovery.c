@@ -84,7 +84,7 @@ static void run_tool(struct run *r, struct participant *p, void (*tool)(void *da
 
 static void start(struct run *r, struct sim_node *n)
 {
-    run_node_of(r, n)->held = run_node_of(r, n)->down_to_end = false;
+    run_node_of(r, n)->held = run_node_of(r, n)->down_to_end = run_node_of(r, n)->forgotten = false;
     run_restart_after(r, n, plan_between(&r->random, 0, 300));
 }
 
@@ -152,6 +152,8 @@ static bool ask_brokers(struct run *r, struct run_recovery *rec)
     for (unsigned i = controllers_of(r); i < plan_nodes(r->sim.plan); i++) {
         struct participant *p = &rec->nodes[i];
         all = all && p->bytes;
+        if (!p->bytes) // the command names the nodes that it does not reach
+            run_start_forgotten(r, p->node);
         if (p->bytes || !p->node->server || !p->node->server->lifecycle || p->asked_life == p->node->life)
             continue;
         p->asked_life = p->node->life;
@@ -184,7 +186,7 @@ static void write_disk(void *data)
     load(&first, rec->image_bytes, rec->image_len);
     struct raft_founding f = {.term = rec->generation,
                               .dynamic = p->node->sim->plan->dynamic,
-                              .cluster_id = SIM_CLUSTER_ID,
+                              .cluster_id = sim_cluster_id(p->node->sim),
                               .now = 1};
     if (p->node == rec->founder) {
         f.image = first.image;
@@ -296,7 +298,7 @@ static void on_rejoin(struct run *r, void *data, uint64_t number)
         hold(r, n);
         run_tool(r, &rec->nodes[i], rejoin_disk);
         n->superseded = false;
-        run_node_of(r, n)->joins = r->sim.plan->dynamic;
+        run_node_of(r, n)->joins = r->sim.plan->dynamic && !r->sim.plan->mistakes; // else health says so
         start(r, n);
     }
     rec->over = true;
@@ -395,7 +397,7 @@ static bool is_quiet(struct run *r)
 {
     const struct sim_reference *reference = sim_checks_reference(r->sim.checks);
     struct sim_node *active = sim_cluster_active(r->sim.cluster);
-    if (!active || run_recovery_is_open(r) || sim_load_removes_voter(r->sim.load) ||
+    if (!active || run_recovery_is_open(r) || run_restore_is_open(r) || sim_load_removes_voter(r->sim.load) ||
         quorum_high_watermark(sim_node_quorum(active)) != sim_reference_end(reference))
         return false;
     for (unsigned i = 0; i < controllers_of(r); i++) {

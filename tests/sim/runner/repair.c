@@ -290,7 +290,7 @@ void run_repair_tick(struct run *r)
     if (r->faults_over || r->pauses)
         end_demotions(r);
     if (r->sim.plan->mistakes) {
-        run_follow_advice(r);
+        run_follow_advice(r, RUN_ADVICE_BUT_FOR_MIRRORS);
         return;
     }
     elect_where_disks_are_lost(r);

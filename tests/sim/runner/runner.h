@@ -259,7 +259,13 @@ bool run_promises_allow(struct run *r, const struct plan_event *e, struct sim_no
 void run_mistake(struct run *r, const struct plan_event *e, struct sim_node *n);
 const char *run_mistake_open(struct run *r);
 // advice.c: the operator runs health and follows each next step.
-void run_follow_advice(struct run *r);
+enum run_advice {
+    RUN_ADVICE_BUT_FOR_MIRRORS, // their own operator is still at work, or their copies are still to be
+                                // checked
+    RUN_ALL_ADVICE,
+};
+void run_follow_advice(struct run *r, enum run_advice which);
+void run_start_forgotten(struct run *r, struct sim_node *n);           // if the operator has left it stopped
 void run_follow_mirror_advice(struct run *r, const struct finding *f); // mirror_advice.c
 // damage.c: single files that are damaged.
 void run_damage_prepare(struct run *r, const struct plan_event *e); // before the run
@@ -285,6 +291,8 @@ void run_copies_begin(struct run *r); // before the clients are made
 void run_copy(struct run *r, const struct plan_event *e);
 void run_copies_check_replicas(struct run *r);                                        // after the last read
 bool run_copies_have_replaced(const struct run *r, const struct ledger_partition *p); // its files, ever
+bool run_restore_is_open(const struct run *r);
+void run_copies_accept(struct run *r); // the last restore, which holds back uploads until then
 void run_copies_free(struct run *r);
 // clone.c: second machines under a node's id.
 const char *run_clone(struct run *r, const struct plan_event *e,

@@ -275,9 +275,11 @@ static bool all_was_read(struct run *r, const char **why_not)
 static bool store_is_settled(struct run *r, const char **why_not)
 {
     *why_not = remote_log_unsettled(&r->sim);
-    if (*why_not)
-        run_to(r, run_now_ms(r) + STORE_LOOK_MS);
-    return *why_not == NULL;
+    if (!*why_not)
+        return true;
+    run_copies_accept(r);
+    run_to(r, run_now_ms(r) + STORE_LOOK_MS);
+    return false;
 }
 
 // What was found while the faults lasted has its time to go. A repair may cause a problem on the other site.
@@ -298,7 +300,7 @@ static void become_healthy(struct run *r)
         }
         if (run_now_ms(r) >= until)
             sim_fail(&x->sim, "health-clears", "%d ms after all was well: %s", HEALTHY_MS, problem);
-        run_follow_advice(x);
+        run_follow_advice(x, RUN_ALL_ADVICE);
         run_to(r, run_now_ms(r) + 20);
         x = r;
     }
@@ -364,7 +366,8 @@ static void end(struct run *r)
     become_well(r);
     for (struct run *x = r; x; x = x->standby)
         sim_checks_at_end(x->sim.checks);
-    run_copies_check_replicas(r);
+    for (struct run *x = r; x; x = x->standby)
+        run_copies_check_replicas(x);
     become_healthy(r);
     settle(r, s->plan->settle_ms, load_is_idle);
     if (s->mirror) // what the operator has deleted is copied anew
@@ -502,8 +505,8 @@ void run_plan(const struct plan *p, FILE *trace, struct run_report *report)
     else
         run_to(r, p->faults_ms);
     run_slow_check_latency(r);
-    if (p->proves && plan_is_replicated(p))
-        serve_without_absent(r);
+    for (struct run *x = r; x && p->proves && plan_is_replicated(p); x = x->standby)
+        serve_without_absent(x);
     for (struct run *x = r; x; x = x->standby)
         heal(x);
     become_well(r);

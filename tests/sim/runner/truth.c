@@ -350,14 +350,14 @@ static void note_logged(struct run *r, const struct sim_note *n)
                      n->text);
         run_node_of(r, n->node)->journal_unreported = false;
     }
-    if (r->sim.mirror && strstr(n->text, "adopted a log that was copied in")) {
+    bool restored = r->sim.counts[PLAN_COPY] > 0 && (strstr(n->text, "topic=" PLAN_COPY_TOPIC_NAME " ") ||
+                                                     strstr(n->text, PLAN_COPY_TOPIC_NAME "-0"));
+    if (r->sim.mirror && !restored && strstr(n->text, "adopted a log that was copied in")) {
         r->sim.mirror->adopted_ms = world_now(r->sim.world) / 1000;
         if (!run_damage_explains_adoption(r, n))
             sim_fail(&r->sim, "crash-is-no-loss", "nothing was restored, and n%u says: %s", n->node->index,
                      n->text);
     }
-    bool restored = r->sim.counts[PLAN_COPY] > 0 && (strstr(n->text, "topic=" PLAN_COPY_TOPIC_NAME " ") ||
-                                                     strstr(n->text, PLAN_COPY_TOPIC_NAME "-0"));
     run_node_of(r, n->node)->disturbed |=
         (restored && strstr(n->text, "differs from what the last process wrote")) ||
         (r->sim.counts[PLAN_COPY] > 0 && strstr(n->text, "a log is missing, or differs"));
@@ -457,6 +457,12 @@ static bool may_be_listed(struct run *r, const struct ledger_partition *p, const
     (void)snprintf(name, sizeof name, " log=%s-%d ", p->topic, p->partition);
     if (sim_ledger_lost_from(p, 0) != INT64_MAX || was_listed_during_its_undo(r, p) ||
         (sim_topic_is_restored(p->topic) && r->sim.counts[PLAN_COPY] > 0))
+        return true;
+    // The ledger has none of that topic's records. Replicas that return later list what they must cut off.
+    bool is_of_election =
+        slice_equal_str(loss->cause, LOSS_UNCLEAN_ELECTION) || slice_equal_str(loss->cause, LOSS_TRUNCATED);
+    if (sim_topic_is_restored(p->topic) && r->sim.plan->mistakes && r->sim.counts[PLAN_ELECT] > 0 &&
+        is_of_election && sim_excused(&r->sim, EXCUSE_UNCLEAN_ASKED))
         return true;
     if (slice_equal_str(loss->cause, LOSS_UNKNOWN_OUTCOME)) // the partition itself has lost nothing
         return sim_ledger_topic_loss_during(sim_checks_ledger(r->sim.checks), SIM_TXN_STATE_TOPIC, 0,

@@ -7,7 +7,7 @@
 #include "core/base/mem.h"
 #include "tests/sim/world/world.h"
 
-#define WORLD_HOSTS_MAX 40
+#define WORLD_HOSTS_MAX 48
 #define WORLD_FILES_MAX 16384 // that a process may hold
 #define WORLD_TEXT 256
 #define WORLD_NEVER UINT64_MAX

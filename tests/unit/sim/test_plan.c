@@ -313,7 +313,7 @@ static void a_source_loses_power_or_its_newest_disks_at_a_forced_promotion(void 
     assert_true(restores > 0);
 }
 
-static void seeds_combine_every_pair_of_features_that_can_meet(void **state)
+static void seeds_draw_their_features_independently(void **state)
 {
     unsigned met[PLAN_FEATURES_COUNT][PLAN_FEATURES_COUNT] = {0};
     for (uint64_t seed = 1; seed <= 500; seed++) {
@@ -328,7 +328,7 @@ static void seeds_combine_every_pair_of_features_that_can_meet(void **state)
     }
     for (enum plan_feature a = 0; a < PLAN_FEATURES_COUNT; a++)
         for (enum plan_feature b = 0; b < PLAN_FEATURES_COUNT; b++)
-            assert_true(plan_features_exclude(a, b) ? met[a][b] == 0 : met[a][b] >= 10);
+            assert_in_range(met[a][b], a == b ? 150 : 50, a == b ? 250 : 110); // 40 % and 16 %
 }
 
 static void a_named_fault_that_no_plan_would_have_is_found(void **state)
@@ -337,8 +337,8 @@ static void a_named_fault_that_no_plan_would_have_is_found(void **state)
     assert_int_equal(plan_filter_dropped_kind(&f), PLAN_STORE_ERROR);
     f.features = plan_feature_bit(PLAN_TIERED);
     assert_int_equal(plan_filter_dropped_kind(&f), -1);
-    f.kinds[PLAN_COPY] = true;
-    assert_int_equal(plan_filter_dropped_kind(&f), PLAN_COPY);
+    f.kinds[PLAN_CLONE] = true;
+    assert_int_equal(plan_filter_dropped_kind(&f), PLAN_CLONE);
 }
 
 TEST_GROUP("plan")
@@ -356,7 +356,7 @@ TEST_GROUP("plan")
         cmocka_unit_test(the_pauses_of_the_manual_and_the_promises_are_the_same),
         cmocka_unit_test(consecutive_seeds_test_every_promise_with_plans_that_read_back),
         cmocka_unit_test(a_source_loses_power_or_its_newest_disks_at_a_forced_promotion),
-        cmocka_unit_test(seeds_combine_every_pair_of_features_that_can_meet),
+        cmocka_unit_test(seeds_draw_their_features_independently),
         cmocka_unit_test(a_named_fault_that_no_plan_would_have_is_found),
         cmocka_unit_test(comments_and_order_do_not_matter),
     };
