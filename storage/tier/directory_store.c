@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The directory store. A put writes and syncs a staged file, renames it to its key and syncs every directory
 // above it. A delete also removes directories that it leaves empty, so a put may have to create its own
-// twice.
+// twice. Any number of nodes and tools may use the directory at once.
 #include "storage/tier/directory_store.h"
 
 #include <inttypes.h>
@@ -14,6 +14,7 @@
 
 #define COPY_BYTES ((size_t)1 << 20)
 #define PUBLISH_ATTEMPTS 8                       // each is lost only to another delete in the same directory
+#define STAGE_ATTEMPTS 3                         // each is lost only to the first put of another process
 #define ABANDONED_MS ((time_ms)24 * 3600 * 1000) // age of a staged file whose node never came back
 #define STAGED_NAME_BYTES 64
 
@@ -21,9 +22,10 @@ struct directory_store {
     struct object_store store;
     struct vfs *fs;
     char *root, *staging;
-    char owner[16];              // "OWNER.": how the names of this node's staged files begin
+    char owner[16];              // "OWNER.": how the names of this owner's staged files begin
     char run[40];                // "OWNER.NONCE.": how those of this run begin
     atomic_uint_fast64_t staged; // files so far
+    bool is_node;                // so that its earlier runs have ended
     atomic_bool swept;           // the staged files of earlier runs are gone
 };
 
@@ -50,13 +52,41 @@ static int add_name_cb(void *data, const char *name, bool is_dir)
     return 0;
 }
 
-// Creates the directories of `path` that end after position `from`. Another node may have created one without
-// syncing it yet, so each is made durable in any case.
+// Creates the directories of `path` that end after position `from`.
 static int make_parents(struct vfs *fs, const char *path, size_t from)
 {
     char *copy = mem_strdup(path);
     int err = 0;
     for (char *end = strchr(copy + from + 1, '/'); err == 0 && end; end = strchr(end + 1, '/')) {
+        *end = '\0';
+        err = fs->ops->mkdir(fs, copy);
+        err = err == ERR_EXISTS ? 0 : err;
+        *end = '/';
+    }
+    mem_free(copy);
+    return err;
+}
+
+// Another node may have created a directory without syncing it yet, so each from the root down is synced.
+static int sync_parents(struct directory_store *d, const char *path)
+{
+    char *copy = mem_strdup(path);
+    int err = 0;
+    for (char *end = copy + strlen(d->root); err == 0 && (end = strchr(end, '/')) != NULL; end++) {
+        *end = '\0';
+        err = d->fs->ops->sync_dir(d->fs, copy);
+        *end = '/';
+    }
+    mem_free(copy);
+    return err;
+}
+
+// Creates the staging directory and all above it, and makes them durable.
+static int make_staging(struct vfs *fs, const char *path)
+{
+    char *copy = mem_strdup(path);
+    int err = 0;
+    for (char *end = strchr(copy + 1, '/'); err == 0 && end; end = strchr(end + 1, '/')) {
         *end = '\0';
         err = fs->ops->mkdir(fs, copy);
         char *above = strrchr(copy, '/');
@@ -65,7 +95,7 @@ static int make_parents(struct vfs *fs, const char *path, size_t from)
                                          : above == copy ? SLICE_LIT("/")
                                                          : slice_of(copy, (size_t)(above - copy)));
             int synced = fs->ops->sync_dir(fs, parent);
-            err = err == ERR_EXISTS && from == 0 ? 0 : synced; // above the root, we may lack the right
+            err = err == ERR_EXISTS ? 0 : synced; // above the root, we may lack the right
             mem_free(parent);
         }
         *end = '/';
@@ -86,7 +116,7 @@ static void sweep_staging(struct directory_store *d, const char *newest)
         const char *name = names.data + at;
         char *path = path_join(d->staging, name);
         if (!starts_with(name, d->run) &&
-            (starts_with(name, d->owner) ||
+            ((d->is_node && starts_with(name, d->owner)) ||
              (fs->ops->stat(fs, path, &st) == 0 && now.mtime - st.mtime > ABANDONED_MS)))
             (void)fs->ops->unlink(fs, path);
         mem_free(path);
@@ -99,7 +129,7 @@ static int create_staged(struct directory_store *d, const char *path, struct vfs
                          struct errmsg *msg)
 {
     struct vfs *fs = d->fs;
-    int err = d->swept ? 0 : make_parents(fs, path, 0);
+    int err = d->swept ? 0 : make_staging(fs, path);
     if (err != 0)
         return err_set(msg, err == ERR_NOSPACE ? err : ERR_IO,
                        "cannot create the directory %s: check that this user may write there", d->staging);
@@ -149,6 +179,9 @@ static int write_staged(struct directory_store *d, struct vfs_file *file, const 
     return err == 0 ? 0 : fail(msg, err, "sync the file");
 }
 
+// A delete may remove a directory for as long as it is empty, and another put may then create it again. So
+// nothing slow comes before the rename, and the directories are synced once the file holds them in place.
+// ERR_NOTFOUND: the staged file is gone, or deletes have won every attempt.
 static int publish(struct directory_store *d, const char *staged, const char *key, struct errmsg *msg)
 {
     struct vfs *fs = d->fs;
@@ -159,17 +192,18 @@ static int publish(struct directory_store *d, const char *staged, const char *ke
         if (err == 0)
             err = fs->ops->rename(fs, staged, path);
     }
-    *strrchr(path, '/') = '\0';
+    bool is_lost = err == ERR_NOTFOUND;
     if (err == 0)
-        err = fs->ops->sync_dir(fs, path);
+        err = sync_parents(d, path);
     mem_free(path);
-    return err == 0 ? 0 : fail(msg, err, "move the file into place");
+    if (err != 0)
+        err = fail(msg, err, "move the file into place");
+    return is_lost ? ERR_NOTFOUND : err;
 }
 
-static int put(struct object_store *s, const char *key, const struct rope *body,
-               const struct store_call *call, struct errmsg *msg)
+static int put_once(struct directory_store *d, const char *key, const struct rope *body,
+                    const struct store_call *call, struct errmsg *msg)
 {
-    struct directory_store *d = from_store(s);
     char name[STAGED_NAME_BYTES];
     (void)snprintf(name, sizeof name, "%s%" PRIuFAST64, d->run, atomic_fetch_add(&d->staged, 1));
     char *staged = path_join(d->staging, name);
@@ -185,6 +219,17 @@ static int put(struct object_store *s, const char *key, const struct rope *body,
     }
     mem_free(staged);
     return err;
+}
+
+// Two clusters that share a directory can each have a node with this id. When the other one starts, it takes
+// our staged files for those of its last run and removes them, so the file is then written again.
+static int put(struct object_store *s, const char *key, const struct rope *body,
+               const struct store_call *call, struct errmsg *msg)
+{
+    int err = ERR_NOTFOUND;
+    for (int attempt = 0; err == ERR_NOTFOUND && attempt < STAGE_ATTEMPTS; attempt++)
+        err = put_once(from_store(s), key, body, call, msg);
+    return err == ERR_NOTFOUND ? ERR_IO : err;
 }
 
 static int open_object(struct directory_store *d, const char *key, struct vfs_file **out, struct errmsg *msg)
@@ -334,7 +379,11 @@ struct object_store *directory_store_open(struct vfs *fs, const char *root, int3
     for (size_t len = strlen(root); len > 1 && root[len - 1] == '/'; len--)
         d->root[len - 1] = '\0';
     d->staging = path_join(d->root, ".staging");
-    (void)snprintf(d->owner, sizeof d->owner, "%" PRId32 ".", owner);
+    d->is_node = owner >= 0;
+    if (d->is_node)
+        (void)snprintf(d->owner, sizeof d->owner, "%" PRId32 ".", owner);
+    else
+        (void)snprintf(d->owner, sizeof d->owner, "tool."); // those of 0.6 remove the files of "-1."
     (void)snprintf(d->run, sizeof d->run, "%s%016" PRIx64 ".", d->owner, nonce);
     object_store_init(&d->store, &directory_ops, d->root);
     return &d->store;

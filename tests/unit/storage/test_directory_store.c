@@ -187,6 +187,83 @@ static void staged_files_of_other_nodes_stay_for_a_day(void **state)
     assert_int_equal(staged_files(w), 0);
 }
 
+// Another process, which acts just before each of the next renames.
+static struct neighbour {
+    struct vfs *fs;
+    struct vfs_ops ops;
+    const struct vfs_ops *usual;
+    struct object_store *store;
+    void (*act)(void);
+    unsigned turns, renames;
+} neighbour;
+
+static int rename_after_neighbour(struct vfs *fs, const char *from, const char *to)
+{
+    fs->ops = neighbour.usual;
+    if (neighbour.renames++ < neighbour.turns)
+        neighbour.act();
+    fs->ops = &neighbour.ops;
+    return neighbour.usual->rename(fs, from, to);
+}
+
+// Returns how many renames the put has tried.
+static unsigned put_beside(struct world *w, int32_t owner, void (*act)(void), unsigned turns)
+{
+    neighbour =
+        (struct neighbour){.fs = w->fs, .ops = *w->fs->ops, .usual = w->fs->ops, .act = act, .turns = turns};
+    neighbour.store = directory_store_open(w->fs, ROOT, owner, ++w->runs);
+    neighbour.ops.rename = rename_after_neighbour;
+    w->fs->ops = &neighbour.ops;
+    int err = put(w, "a/b/c", "whole");
+    w->fs->ops = neighbour.usual;
+    store_close(neighbour.store);
+    assert_int_equal(err, 0);
+    vfs_faulty_crash_hard(w->disk);
+    assert_string_equal(get(w, "a/b/c"), "whole");
+    return neighbour.renames;
+}
+
+static void put_another(void)
+{
+    assert_int_equal(store_put_bytes(neighbour.store, "other", SLICE_LIT(""), NULL, NULL), 0);
+}
+
+static void empty_the_directory(void)
+{
+    assert_int_equal(store_delete(neighbour.store, "a/b/missing", NULL, NULL), 0);
+}
+
+// Like a put of the neighbour that has not come to its syncs yet.
+static void replace_the_directory(void)
+{
+    struct vfs *fs = neighbour.fs;
+    empty_the_directory();
+    assert_int_equal(fs->ops->sync_dir(fs, ROOT), 0);
+    assert_int_equal(fs->ops->mkdir(fs, ROOT "/a"), 0);
+    assert_int_equal(fs->ops->mkdir(fs, ROOT "/a/b"), 0);
+}
+
+static void a_tool_leaves_the_staged_file_of_another_tool(void **state)
+{
+    restart(*state, -1);
+    assert_int_equal(put_beside(*state, -1, put_another, 1), 1);
+}
+
+static void a_put_outlasts_the_start_of_another_clusters_node_with_its_id(void **state)
+{
+    assert_true(put_beside(*state, 1, put_another, 1) > 1);
+}
+
+static void a_put_outlasts_deletes_of_its_empty_directories(void **state)
+{
+    assert_int_equal(put_beside(*state, 2, empty_the_directory, 10), 11);
+}
+
+static void a_put_is_durable_in_directories_that_another_node_has_just_replaced(void **state)
+{
+    assert_int_equal(put_beside(*state, 2, replace_the_directory, 1), 1);
+}
+
 static void a_root_that_disappears_is_not_created_again(void **state)
 {
     struct world *w = *state;
@@ -240,6 +317,10 @@ TEST_GROUP("directory_store")
         TEST(keys_cannot_leave_the_root),
         TEST(a_put_is_atomic_and_durable),
         TEST(staged_files_of_other_nodes_stay_for_a_day),
+        TEST(a_tool_leaves_the_staged_file_of_another_tool),
+        TEST(a_put_outlasts_the_start_of_another_clusters_node_with_its_id),
+        TEST(a_put_outlasts_deletes_of_its_empty_directories),
+        TEST(a_put_is_durable_in_directories_that_another_node_has_just_replaced),
         TEST(a_root_that_disappears_is_not_created_again),
         TEST(only_failures_of_the_store_count_as_errors),
     };

@@ -99,10 +99,8 @@ int backup_open_location(struct admin *a, struct object_store **out)
         err = read_s3_settings(a, location + strlen(S3_SCHEME), &values);
     else
         override(&values, "rsm.config.storage.root", slice_str(location));
-    uint32_t owner; // of its own, since a directory store deletes the staged files of its owner's other runs
-    backup_random(&owner, sizeof owner);
     if (err == 0)
-        err = store_open(&values, STORE_OWNER_TOOL - 1 - (node_id)(owner >> 2), out, &a->err);
+        err = store_open(&values, STORE_OWNER_TOOL, out, &a->err);
     config_values_fini(&values);
     if (err == 0 && s3_store_ignored(*out))
         (void)admin_refused(a, "warning: %s", s3_store_ignored(*out));
