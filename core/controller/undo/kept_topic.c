@@ -234,6 +234,27 @@ struct uuid event_new_topic(const struct image *image, log_offset event)
     return id;
 }
 
+struct uuid topic_last_id(const struct image *image, const struct event *events, int32_t count,
+                          struct uuid topic)
+{
+    for (const struct event *e = events; e < events + count; e++) {
+        if (e->type != EVENT_TOPIC_DELETED || e->state == EVENT_KEPT || !uuid_equal(e->topic_id, topic))
+            continue;
+        struct uuid next = event_new_topic(image, e->id);
+        topic = uuid_is_zero(next) ? topic : next;
+    }
+    return topic;
+}
+
+struct uuid event_last_topic_id(const struct image *image, const struct event *e, struct arena *arena)
+{
+    if (image_topic(image, e->topic_id))
+        return e->topic_id;
+    int32_t count = 0;
+    const struct event *events = events_list(image, arena, &count);
+    return topic_last_id(image, events, count, e->topic_id);
+}
+
 void topic_origin_store(struct record_list *records, struct uuid topic, struct topic_origin origin)
 {
     const char *value = arena_printf(records->arena, "%lld %d", (long long)origin.event, origin.epoch);

@@ -67,6 +67,12 @@ bool event_covers(const struct image *image, const struct event *e, partition_id
 void kept_topic_forget(struct record_list *records, const struct image *image, log_offset event);
 // The id of the topic that the undo has created; zero before.
 struct uuid event_new_topic(const struct image *image, log_offset event);
+// The last id that undone deletions have given a topic, which may be gone again; without any, its own. Two
+// ids stand for the same records if this is the same for both. `events` are all events, oldest first.
+struct uuid topic_last_id(const struct image *image, const struct event *events, int32_t count,
+                          struct uuid topic);
+// The same for the topic of an event. It costs all configs if that topic has been deleted.
+struct uuid event_last_topic_id(const struct image *image, const struct event *e, struct arena *arena);
 
 // Where a topic comes from that an undo has created. It is stored for as long as the topic exists.
 struct topic_origin {

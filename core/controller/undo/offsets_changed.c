@@ -242,16 +242,6 @@ static enum kafka_error note_change(struct controller *c, const struct kp_report
 
 // ---- the undo
 
-// The topic, or the one in which undos have brought it back. NULL: it is gone.
-static const struct image_topic *successor_of(const struct controller *c, const struct event *events,
-                                              int32_t count, struct uuid topic)
-{
-    for (const struct event *e = events; e < events + count; e++)
-        if (e->type == EVENT_TOPIC_DELETED && e->state != EVENT_KEPT && uuid_equal(e->topic_id, topic))
-            topic = event_new_topic(c->image, e->id);
-    return image_topic(c->image, topic);
-}
-
 static struct refusal admit_topic(struct controller *c, const struct event *e, struct uuid former,
                                   const struct image_topic *t, struct record_list *records)
 {
@@ -305,7 +295,7 @@ static struct refusal undo(struct controller *c, const struct event *e, struct u
     for (int32_t i = 0; i < former.count && no.code == KE_NONE; i++) {
         struct uuid topic = former.items[i].topic;
         if (i == 0 || !uuid_equal(topic, former.items[i - 1].topic)) {
-            t = successor_of(c, events, count, topic);
+            t = image_topic(c->image, topic_last_id(c->image, events, count, topic));
             no = t ? admit_topic(c, e, topic, t, records) : NO_REFUSAL;
         }
         gone += t == NULL;

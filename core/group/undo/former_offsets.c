@@ -136,29 +136,49 @@ static bool are_all_back(const struct group *g, log_offset id, const struct posi
     return true;
 }
 
+// The undo of a removal, which has created a topic.
+struct undone_removal {
+    const struct event *event;
+    struct uuid from;             // the last id of the topic that has lost the records
+    const struct image_topic *to; // that has them now
+};
+
+// Either topic may have been deleted and brought back since the change, which has given it another id.
+static struct undone_removal *list_undone_removals(struct shard *s, int32_t *found)
+{
+    int32_t count = 0;
+    const struct event *events = events_list(s->image, &s->scratch, &count);
+    struct undone_removal *list = arena_alloc(&s->scratch, ((size_t)count + 1) * sizeof *list);
+    *found = 0;
+    for (const struct event *e = events; e < events + count; e++) {
+        struct uuid created = e->type == EVENT_RECORDS_REMOVED ? event_new_topic(s->image, e->id) : UUID_ZERO;
+        if (uuid_is_zero(created))
+            continue;
+        const struct image_topic *to = image_topic(s->image, topic_last_id(s->image, events, count, created));
+        if (to)
+            list[(*found)++] =
+                (struct undone_removal){e, topic_last_id(s->image, events, count, e->topic_id), to};
+    }
+    return list;
+}
+
 // A removal that followed the change has kept the mistaken position, or none of a deleted group, and its undo
 // would let the group skip the records. So the former offset also counts in the topic of that undo. This
 // function is for a topic that exists already, and former_offsets_before_removal for one that comes later.
-static void put_back_in_undone_topics(struct group *g, const struct event *change,
-                                      const struct position *former, const struct event *events,
-                                      int32_t count)
+static void put_back_in_undone_topic(struct group *g, const struct event *change,
+                                     const struct position *former, const struct undone_removal *r)
 {
     const struct image *image = g->shard->image;
-    for (const struct event *e = events; e < events + count; e++) {
-        if (e->type != EVENT_RECORDS_REMOVED || !uuid_equal(e->topic_id, former->topic))
-            continue;
-        const struct image_topic *to = image_topic(image, event_new_topic(image, e->id));
-        if (!to || !topic_partition(to, former->partition))
-            continue;
-        bool is_later = e->id > change->id;
-        if (!is_later && (!removal_has_later_parts(image, e) ||
-                          offsets_find(offsets_of(g, topic_name(to)), former->partition)))
-            continue;
-        struct position p = *former;
-        p.offset = rebuilt_offer_position(image, e->id, p.partition, is_later ? p.offset : 0);
-        p.epoch = -1;
-        offset_history_put_back(g, to, &p);
-    }
+    bool is_later = r->event->id > change->id;
+    if (!topic_partition(r->to, former->partition))
+        return;
+    if (!is_later && (!removal_has_later_parts(image, r->event) ||
+                      offsets_find(offsets_of(g, topic_name(r->to)), former->partition)))
+        return;
+    struct position p = *former;
+    p.offset = rebuilt_offer_position(image, r->event->id, p.partition, is_later ? p.offset : 0);
+    p.epoch = -1;
+    offset_history_put_back(g, r->to, &p);
 }
 
 // Returns the refusal, or an empty text.
@@ -171,9 +191,8 @@ static const char *put_back(struct shard *s, const struct event *e)
         return REFUSAL_SHARE_GROUP;
     if (g && !group_is_empty(g))
         return are_all_back(g, e->id, &former) ? "" : REFUSAL_MEMBERS;
-    const struct image_topic *listed = NULL;
-    const struct event *events = NULL;
     int32_t count = 0;
+    const struct undone_removal *removals = list_undone_removals(s, &count);
     for (int32_t i = 0; i < former.count; i++) {
         const struct position *p = &former.items[i];
         const struct image_topic *t = offsets_undo_topic(s->image, e->id, p->topic);
@@ -181,11 +200,9 @@ static const char *put_back(struct shard *s, const struct event *e)
             continue;
         g = group_find_or_add(s, e->subject);
         offset_history_put_back(g, t, p);
-        if (t != listed)
-            events = events_about(s->image, topic_name(t), &s->scratch, &count);
-        listed = t;
-        if (p->exists)
-            put_back_in_undone_topics(g, e, p, events, count);
+        for (const struct undone_removal *r = removals; p->exists && r < removals + count; r++)
+            if (uuid_equal(r->from, topic_id(t)))
+                put_back_in_undone_topic(g, e, p, r);
     }
     log_info(s->log, "group", "former offsets put back", "group=%s entry=%lld", AUDIT_TEXT(e->subject),
              (long long)e->id);
@@ -230,16 +247,20 @@ void former_offsets_before_removal(struct shard *s, const struct event *removal,
     if (hmap_count(&group_shard_of(s)->groups) == 0)
         return;
     const struct event *events = events_list(s->image, &s->scratch, &count);
+    struct uuid topic = topic_last_id(s->image, events, count, removal->topic_id);
     for (const struct event *e = events; e < events + count && e->id < removal->id; e++) {
         if (e->type != EVENT_OFFSETS_CHANGED || !group_find(s, e->subject) ||
             !is_undone_after(s, e, removal->id))
             continue;
         struct positions former = {.arena = &s->scratch};
         positions_read(&former, s->image, e->id, 0);
-        for (int32_t i = 0; i < former.count; i++) {
-            former.items[i].group = e->subject;
-            if (former.items[i].exists && uuid_equal(former.items[i].topic, removal->topic_id))
-                positions_add(list, former.items[i]);
+        bool is_of_topic = false;
+        for (struct position *p = former.items; p && p < former.items + former.count; p++) {
+            if (p == former.items || !uuid_equal(p->topic, p[-1].topic))
+                is_of_topic = uuid_equal(topic_last_id(s->image, events, count, p->topic), topic);
+            p->group = e->subject;
+            if (p->exists && is_of_topic)
+                positions_add(list, *p);
         }
     }
 }

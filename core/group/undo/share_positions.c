@@ -254,12 +254,13 @@ static bool restore_group(struct shard *s, const struct image_topic *to, const s
 // Each partition in which a group has state now, whether or not the event knows it (removal_has_later_parts).
 static void add_present_partitions(struct shard *s, const struct event *e, struct positions *list)
 {
+    struct uuid topic = event_last_topic_id(s->image, e, &s->scratch);
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&group_shard_of(s)->groups, &at));) {
         const struct group *g = slot->value;
         for (int32_t i = 0; g->share && i < g->share->initialized.count; i++) {
             const struct assigned_partition *p = &g->share->initialized.items[i];
-            if (uuid_equal(p->topic, e->topic_id))
+            if (uuid_equal(p->topic, topic))
                 positions_add(list, (struct position){.group = g->id, .partition = p->index});
         }
     }
@@ -306,7 +307,8 @@ void share_positions_set_starts(struct shard *s, struct share_group_action *a)
             !positions_find_undo(s->image, to, &e))
             continue;
         bool starts_first =
-            removal_has_later_parts(s->image, &e) && has_state_in(group_find(s, a->group_id), e.topic_id);
+            removal_has_later_parts(s->image, &e) &&
+            has_state_in(group_find(s, a->group_id), event_last_topic_id(s->image, &e, &s->scratch));
         for (int32_t k = i;
              starts_first && k < a->partitions.count && uuid_equal(a->partitions.items[k].topic, to); k++)
             a->starts[k] = rebuilt_offer_position(s->image, e.id, a->partitions.items[k].index, 0);

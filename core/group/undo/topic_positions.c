@@ -161,13 +161,16 @@ int16_t topic_positions_defer(struct shard *s, struct shard_call *call, bool can
 static void add_first_offsets(struct shard *s, const struct event *e, const struct image_topic *to,
                               struct positions *list)
 {
+    struct uuid topic = event_last_topic_id(s->image, e, &s->scratch);
+    const struct image_topic *present = image_topic(s->image, topic);
+    struct slice name = present ? topic_name(present) : e->subject;
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&group_shard_of(s)->groups, &at));) {
         const struct group *g = slot->value;
-        const struct topic_offsets *stored = hmap_get(&g->offsets, e->subject);
+        const struct topic_offsets *stored = hmap_get(&g->offsets, name);
         for (int32_t i = 0; stored && i < stored->count; i++) {
             const struct committed_offset *o = &stored->items[i];
-            if (is_in(s->image, e->subject, o, e->topic_id) && topic_partition(to, o->partition))
+            if (is_in(s->image, name, o, topic) && topic_partition(to, o->partition))
                 positions_add(list, (struct position){.group = g->id,
                                                       .topic = e->topic_id,
                                                       .partition = o->partition,

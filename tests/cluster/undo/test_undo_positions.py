@@ -247,8 +247,17 @@ def test_groups_that_are_younger_than_the_entry_of_a_trim_skip_nothing(cluster, 
         assert site.committed('old', 'trimmed') == 2
 
 
+def delete_and_undo(site, topic):
+    """The topic gets another id."""
+    earlier = history(site)
+    site.admin('topics', 'delete', topic, '--yes')
+    deletion = kraft.wait_for('the entry', lambda: {entry['id'] for entry in history(site)} - {entry['id'] for entry in earlier})
+    site.admin('undo', *deletion)
+
+
+@pytest.mark.parametrize('deletions', [(), ('before',), ('after',), ('before', 'after')], ids=lambda when: '-'.join(when) or 'none')
 @pytest.mark.parametrize('order', ['together', 'group first', 'trim first'])
-def test_a_group_that_was_reset_or_deleted_before_a_trim_goes_on_at_its_former_offset(cluster, order):
+def test_a_group_that_was_reset_or_deleted_before_a_trim_goes_on_at_its_former_offset(cluster, order, deletions):
     site = sites.Site([cluster.single(extra=sites.SINGLE | QUEUES)])
     site.create_topic(JOBS, [[1]])
     site.admin('produce', JOBS, input=''.join(f'{n}\n' for n in range(10)))
@@ -258,14 +267,19 @@ def test_a_group_that_was_reset_or_deleted_before_a_trim_goes_on_at_its_former_o
     site.admin('groups', 'reset-offsets', 'reset', '--topic', JOBS, '--to-latest')
     site.admin('groups', 'delete', 'deleted', '--yes')
     changes = [entry_of(site, group)['id'] for group in groups]
+    if 'before' in deletions:
+        delete_and_undo(site, JOBS)
     site.admin('topics', 'trim', JOBS, '-p', '0', '--before', '8', '--yes')
     trim = entry_of(site, JOBS)['id']
+    if 'after' in deletions:
+        delete_and_undo(site, JOBS)
     for ids in {'together': [[trim, *changes]], 'group first': [changes, [trim]], 'trim first': [[trim], changes]}[order]:
         site.admin('undo', *ids)
     assert [site.committed(group, f'{JOBS}-undone-{trim}') for group in groups] == [2, 2]
 
 
-def test_groups_that_are_younger_than_a_lowered_retention_skip_nothing(cluster):
+@pytest.mark.parametrize('is_deleted', [False, True])
+def test_groups_that_are_younger_than_a_lowered_retention_skip_nothing(cluster, is_deleted):
     site = sites.Site([cluster.single(extra=sites.SINGLE | QUEUES | {'offsets.topic.num.partitions': 1})])
     site.create_topic(JOBS, [[1]], {'internal.segment.bytes': 1024})
     site.write(JOBS, b'0')
@@ -275,6 +289,9 @@ def test_groups_that_are_younger_than_a_lowered_retention_skip_nothing(cluster):
         site.admin('groups', 'reset-offsets', *kind, '--topic', JOBS, '--to-offset', '0')
     site.write(JOBS, *[b'%600d' % n for n in range(1, 5)])
     kraft.wait_for('the removal', lambda: site.offset(JOBS, sites.EARLIEST) == 4)
-    site.admin('undo', entry_of(site, JOBS)['id'], '--as', 'expired')
+    entry = entry_of(site, JOBS)['id']
+    if is_deleted:
+        delete_and_undo(site, JOBS)
+    site.admin('undo', entry, '--as', 'expired')
     assert site.committed('young', 'expired') == 0
     assert work(site, 4, 'expired') == [0, 1, 2, 3]
