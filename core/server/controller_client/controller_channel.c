@@ -284,7 +284,9 @@ static void send_request(struct controller_channel *ch, struct channel_request *
         request_fail(ch, r, ERR_UNSUPPORTED);
         return;
     }
-    if (!ch->sent.head)
+    // A heartbeat may give up sooner than the line does. If each next one began the wait anew, a silent
+    // controller would count as active for good. So the wait runs from the oldest unanswered request.
+    if (!node_timer_running(&ch->line.timer))
         peer_line_expect(&ch->line, patience_ms(ch, ch->answer_timeout_ms));
     r->correlation = peer_line_send(&ch->line, r->api, version, &body);
     r->sent_version = version;
