@@ -86,6 +86,7 @@ static int collect(struct recovery *r, struct errmsg *msg)
         err = survey_read_path(s, path, false, &node, msg);
     err = err ? err : survey_ask_network(s, msg);
     r->copies = arena_alloc(&s->arena, (s->count + 1) * sizeof(const struct metadata_copy *));
+    r->copies_count = 0;
     for (size_t i = 0; i < s->count; i++)
         if (s->nodes[i].copy)
             r->copies[r->copies_count++] = s->nodes[i].copy;
@@ -118,6 +119,21 @@ static int check_source(const struct recovery *r, struct errmsg *msg)
     if (!r->survey.cluster_id)
         return err_set(msg, ERR_INVALID, "no copy names its cluster: add --cluster-id");
     return 0;
+}
+
+// A broker names its controller until a request to it fails, so also for a while after the controller's end.
+// True if some node names an active controller, but no controller says so of itself.
+static bool may_notice_loss(const struct survey *s)
+{
+    bool is_named = false;
+    for (const struct surveyed *n = s->nodes; n < s->nodes + s->count; n++) {
+        if (!n->host || !n->copy || n->copy->header.active_controller < 0)
+            continue;
+        if (n->copy->header.active_controller == n->id)
+            return false;
+        is_named = true;
+    }
+    return is_named;
 }
 
 static int check_quorum_is_gone(const struct recovery *r, struct errmsg *msg)
@@ -355,7 +371,12 @@ static int found(struct recovery *r, struct errmsg *msg)
 static int recover(struct recovery *r, struct errmsg *msg)
 {
     int err = check_config(r, msg);
-    err = err ? err : collect(r, msg);
+    if (err)
+        return err;
+    do
+        err = collect(r, msg);
+    while (err == 0 && may_notice_loss(&r->survey) &&
+           survey_try_again(&r->survey, "the brokers to notice that their controller is gone"));
     if (err)
         return err;
     if (!r->restore)

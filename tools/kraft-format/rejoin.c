@@ -32,8 +32,11 @@ static int rejoin(struct survey *s, bool dry_run, struct errmsg *msg)
                        "node %d is not a controller; a broker follows the new quorum by itself",
                        local->config->id);
     s->with_records = false;
-    int err = survey_read_local(s, msg);
-    err = err ? err : survey_ask_network(s, msg);
+    int err;
+    do { // the controller on which `recover` ran may be starting
+        err = survey_read_local(s, msg);
+        err = err ? err : survey_ask_network(s, msg);
+    } while (err == 0 && !find_recovered(s) && survey_try_again(s, "a node of the recovered quorum"));
     if (err)
         return err;
     const struct surveyed *own = &s->nodes[0], *recovered = find_recovered(s);

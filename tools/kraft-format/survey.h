@@ -18,7 +18,7 @@
         {"command-config", "FILE",                                                                           \
          "client properties for the brokers (default: this node's own credentials)"},                        \
         {"cluster-id,t", "ID", "refuse nodes and files of any other cluster (default: this node's)"},        \
-        {"timeout", "SECONDS", "how long to wait for a node's copy (default: 30)"},                          \
+        {"timeout", "SECONDS", "how long to wait for a node (default: 30)"},                                 \
     {                                                                                                        \
         "dry-run", NULL, "compare and check everything without changing anything"                            \
     }
@@ -45,6 +45,7 @@ struct survey {
     bool with_logs;                                    // brokers list their logs
     bool with_records;                                 // running nodes send their whole copy
     int timeout_ms;                                    // --timeout
+    int64_t waiting_since_ms;                          // of survey_try_again; 0 before
     const char *client_file;                           // --command-config; NULL none
     struct config_values client;                       // its properties
     struct kclient_security logins[SURVEY_LOGINS_MAX]; // in order of preference for brokers
@@ -69,6 +70,9 @@ int survey_read_path(struct survey *s, const char *path, bool as_backup, struct 
                      struct errmsg *msg);
 // Asks the configured controllers, --bootstrap-server, and every node that a copy names.
 int survey_ask_network(struct survey *s, struct errmsg *msg);
+// For a state that passes by itself: pauses and forgets all nodes, so that the caller can collect them again.
+// The first call prints what is `awaited`. False: --timeout has passed since then, and nothing is forgotten.
+bool survey_try_again(struct survey *s, const char *awaited);
 // Has every running broker refuse controllers below `term`. ERR_STATE: one has moved on since it was asked.
 int survey_fence_brokers(struct survey *s, leader_epoch term, struct errmsg *msg);
 

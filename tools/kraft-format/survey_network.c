@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The survey's options and logins, and its requests to running nodes.
 #include <stdio.h>
+#include <unistd.h>
 
 #include "core/base/mem.h"
 #include "tools/cli/client_properties.h"
@@ -8,6 +9,7 @@
 #include "tools/kraft-format/survey.h"
 
 #define DIAL_MS 3000 // for each address, since dead machines are expected
+#define AGAIN_PAUSE_US 250000
 
 // ---- opening --------------------------------------------------------------------------------------------
 static int load_logins(struct survey *s, struct errmsg *msg)
@@ -60,10 +62,16 @@ int survey_open(struct survey *s, struct local_node *local, struct args *args)
     return FORMAT_OK;
 }
 
-void survey_close(struct survey *s)
+static void forget_nodes(struct survey *s)
 {
     for (size_t i = 0; i < s->count; i++)
         survey__free_copy(s->nodes[i].copy);
+    s->count = 0;
+}
+
+void survey_close(struct survey *s)
+{
+    forget_nodes(s);
     for (unsigned i = 0; i < s->logins_count; i++)
         kclient_security_fini(&s->logins[i]);
     config_values_fini(&s->client);
@@ -260,7 +268,7 @@ static void note_roles(struct survey *s, const struct image *image)
 
 int survey_ask_network(struct survey *s, struct errmsg *msg)
 {
-    int err = load_logins(s, msg);
+    int err = s->logins_count > 0 ? 0 : load_logins(s, msg);
     err = err ? err : ask_bootstrap(s, msg);
     if (err)
         return err;
@@ -280,6 +288,19 @@ int survey_ask_network(struct survey *s, struct errmsg *msg)
         if (s->nodes[i].copy)
             note_roles(s, s->nodes[i].copy->image);
     return s->count < SURVEY_NODES_MAX ? 0 : err_set(msg, ERR_TOO_LARGE, "the copies name too many nodes");
+}
+
+bool survey_try_again(struct survey *s, const char *awaited)
+{
+    if (s->waiting_since_ms == 0) {
+        s->waiting_since_ms = kclient_now_ms();
+        fprintf(stderr, "kraft-format: waiting for %s\n", awaited);
+    }
+    if (kclient_now_ms() - s->waiting_since_ms >= s->timeout_ms)
+        return false;
+    (void)usleep(AGAIN_PAUSE_US);
+    forget_nodes(s);
+    return true;
 }
 
 int survey_fence_brokers(struct survey *s, leader_epoch term, struct errmsg *msg)

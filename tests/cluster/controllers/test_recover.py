@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """kraft-format recover and rejoin: a quorum is rebuilt from the copies that are left, while the brokers serve."""
 import shutil
+import signal
 import struct
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -144,6 +146,24 @@ def test_brokers_refuse_old_voters_that_return(cluster):
     assert 'already belongs' in succeed('rejoin', old[0])
     assert 'is active' in refusal('recover', old[0])
     assert disaster.files_of(old[0]) == member
+
+
+@pytest.mark.slow
+def test_recover_waits_until_the_brokers_notice_the_loss_and_rejoin_until_the_new_quorum_runs(cluster):
+    brokers = disaster.start(cluster, 2, 1)
+    leader = quorum.wait_leader(brokers[11])
+    first, second = sorted(brokers.controllers, key=lambda node: node.id == leader)
+    second.process.send_signal(signal.SIGSTOP)  # like a dead machine, it closes no connection
+    disaster.destroy(first)
+    succeed('recover', first, '--bootstrap-server', brokers[11].address, '--without', second.id)
+    disaster.destroy(second)
+    assert 'no running node knows' in refusal('rejoin', second, '--timeout', '1')
+    line = [kraft.tool('kraft-format'), 'rejoin', '--config', second.config]
+    with subprocess.Popen(line, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as rejoin:
+        assert any('waiting for' in said for said in rejoin.stderr)
+        first.start(wait=False)
+        assert 'joins the quorum' in rejoin.stdout.read()
+    assert rejoin.returncode == 0
 
 
 def make_dynamic(node):

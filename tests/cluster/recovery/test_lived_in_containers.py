@@ -75,12 +75,8 @@ class Pod(Container):
 
 
 def succeed(container, arguments):
-    """Nodes need a moment to notice that a quorum is gone, or has come."""
-    try:
-        kraft.wait_for(f'a successful dry run of {arguments}', lambda: container.format(f'{arguments} --dry-run').returncode == 0, 30, 0.5)
-    finally:
-        done = container.format(arguments)
-        assert done.returncode == 0, done.text
+    done = container.format(arguments)
+    assert done.returncode == 0, done.text
 
 
 def check_without(life, controller):
