@@ -66,7 +66,7 @@ class Work:
 class Place(Site):
     """A controller and two brokers. Each broker has a small disk and a second log directory.
 
-    `shape` gives another quorum, as for `quorum.build`.
+    `shape` gives another quorum, as for `quorum.build`. A controller with a broker's id makes that a combined node.
     """
 
     def __init__(self, stack: contextlib.ExitStack, store: Path | None = None, **shape: Any) -> None:
@@ -78,8 +78,9 @@ class Place(Site):
         self.store.mkdir(exist_ok=True)
         settings = SETTINGS | sites.tiering(self.store) | {'remote.log.manager.task.interval.ms': 500}
         super().__init__([], quorum.build(self.cluster, brokers=0, extra=settings, **{'controllers': 1} | shape)[0])
-        kraft.start_all([*self.controllers, self.add_broker(11), self.add_broker(12)])
-        disaster.wait_brokers(self)
+        self.add_broker(11)
+        self.add_broker(12)
+        self.start()
 
     def end(self, kind: Any, *_: Any) -> None:
         """The disks lie in the cluster's directory, so they go after the nodes and before that."""
@@ -93,10 +94,13 @@ class Place(Site):
         """Formatted, but not started."""
         self.disks[node_id] = hosts.Disk(f'{self.cluster.root}/disk-{node_id}', DISK_BYTES)
         self.mounts.callback(self.disks[node_id].remove)
-        node = self.cluster.add(node_id, roles='broker', bootstrap=self.controllers[0].bootstrap, extra=self.controllers[0].extra)
+        voter = next((node for node in self.controllers if node.id == node_id), None)
+        node = voter or self.cluster.add(node_id, roles='broker', bootstrap=self.controllers[0].bootstrap, extra=self.controllers[0].extra)
+        if voter:
+            voter.roles = 'broker,controller'
         directories = {'log.dirs': f'{self.disk(node)},{self.old_disk(node)}', 'metadata.log.dir': node.data}
         sasl.add_listeners(node, directories | sasl.listener_settings('USERS', [SCRAM]), USERS='SASL_PLAINTEXT')
-        node.format(self.cluster.cluster_id)
+        node.format(self.cluster.cluster_id, *(['--ignore-formatted', '--no-initial-controllers'] if voter else []))
         self.nodes.append(node)
         return node
 
@@ -154,7 +158,7 @@ class Place(Site):
             node.kill()
 
     def start(self) -> None:
-        kraft.start_all([*self.controllers, *self.nodes])
+        kraft.start_all(list(dict.fromkeys([*self.controllers, *self.nodes])))
         disaster.wait_brokers(self)
 
 

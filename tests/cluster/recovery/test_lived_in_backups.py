@@ -1,10 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """The guide's ways back from a backup, the object store or copied directories, on the lived-in cluster."""
+import concurrent.futures
+import copy
+import json
+import re
 import shutil
 
 import pytest
 from backups import Backup
-from lived_in import EVENT_BYTES, PARTITIONS, PLAIN, READERS, TIERED, short
+from lived_in import EVENT_BYTES, PARTITIONS, PLAIN, READERS, TIERED, bytes_in, short
 from sites import until
 
 pytestmark = pytest.mark.slow
@@ -25,6 +29,66 @@ def test_a_new_cluster_takes_the_place_of_one_that_was_backed_up_beside_its_trim
     assert {row['result'] for row in backup.run('restore', '--at', 'newest', timeout=300)} == {'restored'}
     assert 'warning' not in backup.said
     life.site.admin('cleanup', 'resume', '--yes')
+    life.check()
+
+
+def newest_file(backup, life):
+    """Of the plain topic's first partition."""
+    last = max((value for value in life.work.written[PLAIN] if value.startswith(f'{PLAIN}/0/')), key=lambda value: int(value.split('/')[2]))
+    path, = (path for path in backup.location.rglob('*.log') if last.encode() in path.read_bytes())
+    return path
+
+
+@pytest.mark.parametrize('flaw', ['missing file', 'damaged manifest', 'incomplete'])
+def test_a_flawed_newest_snapshot_restores_nothing_and_an_older_one_is_chosen_by_its_time(life, tmp_path, flaw):
+    east, backup = life.east, Backup(life.east, tmp_path / 'backup')
+    backup.run('create')
+    older, saved = backup.snapshots()[0], copy.deepcopy(life.work)
+    life.live()
+    if flaw == 'incomplete':
+        east.create_topic('offline', [[12]])
+        east[12].stop()
+        backup.run('create', '--timeout', '3', status=1)
+    else:
+        backup.run('create')
+    if flaw == 'missing file':
+        newest_file(backup, life).unlink()
+    if flaw == 'damaged manifest':
+        manifest = max(backup.location.glob('_snapshots/*'))
+        manifest.write_text(manifest.read_text().replace('"end":', '"end":1', 1))
+    east.kill()
+    life.west.kill()
+    backup.site = site = life.new_place()
+    if flaw == 'incomplete':
+        assert [row['state'] for row in backup.run('list')] == ['whole', 'incomplete']
+    else:
+        backup.run('verify', status=1)
+    untouched = site.admin('export').stdout
+    backup.run('restore', '--at', 'newest', status=1)
+    assert f'--at {older}' in backup.said and site.admin('export').stdout == untouched
+    backup.run('restore', '--at', older, timeout=300)
+    site.admin('cleanup', 'resume', '--yes')
+    life.work = saved
+    life.check()
+
+
+def test_a_restore_names_the_offsets_of_a_damaged_file_and_brings_back_the_rest(life, tmp_path):
+    backup = Backup(life.east, tmp_path / 'backup')
+    backup.run('create')
+    stored = life.east.admin('consume', PLAIN, '-p', '0', '--from-beginning', '--exit-eof', '-f', 'json').stdout.splitlines()
+    with newest_file(backup, life).open('r+b') as file:
+        file.seek(-3, 2)
+        file.write(b'\xff')
+    life.east.kill()
+    life.west.kill()
+    backup.site = site = life.new_place()
+    backup.run('verify', status=1)
+    backup.run('restore', '--at', 'newest', status=1, timeout=300)
+    first, last = map(int, re.search(rf'{PLAIN}-0\b.*?offsets (\d+) to (\d+)', backup.said).groups())
+    lost = {row['value'] for row in map(json.loads, stored) if first <= row['offset'] <= last}
+    assert lost
+    life.work.written[PLAIN] = [value for value in life.work.written[PLAIN] if value not in lost]
+    site.admin('cleanup', 'resume', '--yes')
     life.check()
 
 
@@ -71,6 +135,32 @@ def test_the_store_alone_gives_the_tiered_topic_up_to_the_offset_that_it_names(l
     got = [short(value) for value in site.values(TIERED)]
     assert got == life.work.written[TIERED][:len(got)] and end - markers <= len(got) <= end == site.offset(TIERED)
     assert len(got) >= len(life.copied.written[TIERED]) - 16  # all but what the disk had room for
+
+
+def test_local_records_go_on_while_the_store_is_away_and_its_reader_and_a_new_replica_wait(life):
+    east, local = life.east, life.east.disk(life.east[11]) / f'{TIERED}-0'
+    share = east.store.rename(east.store.with_name('share'))
+    east.store.mkdir()  # the mount point stays
+    life.write(TIERED, 32)
+    until('the failure', lambda: east.admin('tier', 'status', check=False).returncode == 1)
+    east.unplug(east[12])
+    east[12].format(east.cluster.cluster_id)
+    east[12].start()
+    east.wait_isr(PLAIN, [11, 12])
+    for topic in READERS.keys() - {TIERED}:
+        life.check_topic(topic)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        reader = pool.submit(life.check_topic, TIERED)
+        assert not concurrent.futures.wait([reader], 3).done, reader.result()
+        assert bytes_in(local) > 32 * EVENT_BYTES and not list(east.store.iterdir())
+        east.wait_isr(TIERED, [11])
+        share.rename(east.store)
+        reader.result()
+    until('the uploads', lambda: bytes_in(local) < 4 << 20)
+    east.admin('health', '--wait', '60', timeout=120)
+    life.live()
+    east[11].stop()
+    life.check()
 
 
 @pytest.mark.parametrize('remedy', ['restore', 'trim'])

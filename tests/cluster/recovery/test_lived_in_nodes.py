@@ -2,6 +2,7 @@
 """The guide's procedures for lost brokers, disks and controllers, on the lived-in cluster."""
 import json
 import shutil
+from pathlib import Path
 
 import disaster
 import kraft
@@ -192,11 +193,31 @@ def test_the_active_controller_loses_its_disk_and_is_replaced(life):
     life.check()
 
 
+@pytest.mark.parametrize('life', [{'controllers': 3, 'first': 10}], indirect=True, ids=['dynamic'])
+@pytest.mark.parametrize('loss', ['machine', 'metadata'])
+def test_a_combined_node_is_replaced(life, loss):
+    east, node = life.east, life.east[11]
+    if loss == 'machine':
+        east.unplug(node)
+    else:
+        node.kill()
+        disaster.lose_metadata(node)
+        Path(node.data, 'meta.properties').unlink()
+    life.write(TIERED, 8)
+    node.format(east.cluster.cluster_id, '--no-initial-controllers', *['--ignore-formatted'] * (loss == 'metadata'))
+    node.start(wait=False)
+    east.admin('quorum', 'replace', '--node', '11', timeout=120)
+    east.admin('health', '--wait', '60', timeout=120)
+    assert ("the replica's log directory is missing" in disaster.log_of(node)) == (loss == 'machine')
+    east.wait_voters()
+    east[12].stop()  # so that the new node has the only replicas, and every change needs its vote
+    life.check()
+
+
 def test_a_lost_quorum_is_recovered_from_the_brokers(life):
     east, controller = life.east, life.east.controllers[0]
     disaster.destroy(controller)
     options = '--bootstrap-server', east[11].address
-    disaster.wait_ready('recover', controller, *options)
     said = disaster.succeed('recover', controller, *options)
     controller.start()
     until('the quorum', lambda: east.admin('quorum', 'describe', check=False).returncode == 0)

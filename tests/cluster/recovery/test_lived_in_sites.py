@@ -2,16 +2,20 @@
 """The guide's switchover, drill, failover and failback, on the lived-in cluster and its lagging standby."""
 import copy
 import shutil
+import subprocess
 
 import kraft
 import pytest
 import remote_wire
+import sasl
+import sites
 import txn_wire
 import wire
-from lived_in import MIRROR, PARTITIONS, PLAIN, READERS, TIERED, TRANSACTIONAL
+from lived_in import MIRROR, PARTITIONS, PLAIN, QUEUE, READERS, TIERED, TRANSACTIONAL
 from sites import until
 
 pytestmark = pytest.mark.slow
+DESCRIBE_MIRRORS = 20030
 
 
 def test_a_planned_switchover_waits_for_the_standby_and_so_does_the_way_back(life):
@@ -31,6 +35,75 @@ def test_a_switch_that_misses_its_deadline_is_rolled_back_and_can_be_run_again(l
     assert producer.end(False) == 0
     life.check()
     life.switch_to(life.west)
+    life.check()
+
+
+def add_links(life, site):
+    """Returns the address at which the other site reaches this one through links that can be cut."""
+    for node in site.nodes:
+        node.stop()
+        sites.add_link(sasl.add_listeners(node, {}, USERS='SASL_PLAINTEXT', LINK='PLAINTEXT'))
+        life.stack.callback(node.link.close)
+        node.start()
+        site.wait_in_sync()
+    return ','.join(node.link.address for node in site.nodes)
+
+
+def set_cut(site, is_cut):
+    for node in site.nodes:
+        node.link.is_cut = is_cut
+        node.link.before.clear()
+
+
+def cut_when(site, condition):
+    """Each site asks the other how far the switch is. No answer of `site` arrives once the condition holds."""
+    def look(link):
+        if condition():
+            set_cut(site, True)
+        else:
+            link.before[DESCRIBE_MIRRORS] = lambda: look(link)
+    for node in site.nodes:
+        look(node.link)
+
+
+def phase(site):
+    return (site.status(MIRROR).get('switch') or {}).get('phase')
+
+
+@pytest.mark.parametrize('standby', ['promoted', 'undone', 'lost'])
+def test_a_link_that_fails_in_the_last_step_of_a_switch_leaves_one_site_to_write_to(life, standby):
+    east, west = life.east, life.west
+    west.admin('mirror', 'alter', MIRROR, '--source', add_links(life, east))
+    way_back = add_links(life, west)
+    west.admin('mirror', 'resume', MIRROR)
+    life.wait_for_standby()
+    reverse = [kraft.tool('kraft-admin'), '-b', west.bootstrap, 'mirror', 'reverse', MIRROR, '--address', way_back, '--deadline', '20', '--yes']
+    cut_when(west, lambda: phase(east) == 'released')
+    if standby != 'promoted':
+        cut_when(east, lambda: phase(west) == 'ready')
+    with subprocess.Popen(reverse, stdin=subprocess.DEVNULL) as command:
+        try:
+            until('the last step', lambda: phase(east) == 'released')
+            until("the standby's decision", lambda: phase(west) == ('done' if standby == 'promoted' else 'undone'))
+            set_cut(east, True)
+            until('the alert', lambda: 'mirror_writable_nowhere' in east.admin('health', '-o', 'json', check=False).stdout)
+            assert command.poll() != 0
+        finally:
+            command.kill()
+    assert east.try_to_write(PLAIN) == wire.POLICY_VIOLATION
+    if standby == 'lost':
+        west.kill()
+    if standby == 'promoted':
+        life.site = west
+    else:
+        east.admin('mirror', 'promote', MIRROR, '--force', '--yes', timeout=120)
+    life.check()
+    if standby == 'lost':
+        west.start()
+    set_cut(east, False)
+    set_cut(west, False)
+    (east if standby == 'promoted' else west).wait_partition(MIRROR, PLAIN, state='copying')
+    life.switch_to(east if standby == 'promoted' else west)
     life.check()
 
 
@@ -90,6 +163,25 @@ def test_a_promotion_is_taken_back_and_what_the_standby_has_accepted_goes_to_the
     real.prices |= life.work.prices
     life.site, life.work = life.east, real
     life.wait_for_standby()
+    life.switch_to(west)
+    life.check()
+
+
+def test_a_standby_skips_and_counts_the_records_that_its_source_has_deleted(life):
+    east, west, topics = life.east, life.west, (TIERED, TRANSACTIONAL, QUEUE, PLAIN)
+    missed = {(topic, index): east.offset(topic, partition=index) - west.offset(topic, partition=index)
+              for topic in topics for index in range(PARTITIONS[topic])}
+    for topic in topics:
+        life.check_topic(topic)
+        east.admin('topics', 'trim', topic, '--all-partitions', '--before', '-1', '--yes')
+        life.work.written[topic] = []
+    life.write(TIERED, 16)
+    life.live()
+    west.admin('mirror', 'resume', MIRROR)
+    life.wait_for_standby()
+    for (topic, index), count in missed.items():
+        assert count > 0
+        west.wait_partition(MIRROR, topic, index, state='copying', skipped_records=count)
     life.switch_to(west)
     life.check()
 
