@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The programs of docs/develop/clients.md run as printed, also on the oldest libraries that the page names."""
+"""The programs of docs/develop/clients.md run as printed, also on the oldest libraries that compatibility.md names."""
 import re
 import shutil
 import subprocess
