@@ -142,6 +142,30 @@ static struct refusal restore_configs(struct controller *c, const struct event *
                               SLICE_ARG(out.responses[0].error_message));
 }
 
+// A switch can make the event's topic a copy. Its source has then taken over the lowered retention, and this
+// cluster cannot change that. The former one would come back only here, where the copy follows the source's
+// log start anyway. So the operator must put it back at the source first.
+static struct refusal check_copy(struct controller *c, const struct event *e)
+{
+    for (const char *const *key = retention_keys; key < retention_keys + RETENTION_KEYS; key++) {
+        if (!has_set(c->image, e, *key))
+            continue;
+        struct slice before = removal_config(c->image, e, "before", *key);
+        return controller__refuse(
+            c, KE_POLICY_VIOLATION,
+            "Topic %.*s is a mirror's copy now, so its source would go on deleting. Set %s back to %.*s at "
+            "the source first. Once this copy has that value too, undo this entry for the removed records.",
+            SLICE_ARG(e->subject), *key,
+            SLICE_ARG(slice_is_null(before) ? SLICE_LIT("the default") : before));
+    }
+    return NO_REFUSAL;
+}
+
+static bool is_of_copy(const struct image *image, const struct event *e)
+{
+    return has_topic(image, e) && undo_facts_of(image, image_topic_named(image, e->subject)).copy;
+}
+
 // The event that has this retention up to a failback, if it can still be undone; -1 none.
 static log_offset find_continued(struct controller *c, const struct event *e)
 {
@@ -175,6 +199,8 @@ struct refusal records_undo_begin(struct controller *c, const struct event *e, s
     log_offset older = -1;
     if (no.code == KE_NONE && !removal_is_trim(c->image, e))
         no = check_order(c, e, &older);
+    if (no.code == KE_NONE && is_of_copy(c->image, e))
+        no = check_copy(c, e);
     if (no.code == KE_NONE)
         no = restore_configs(c, e, &restored, records);
     if (no.code != KE_NONE)
@@ -188,6 +214,9 @@ struct refusal records_undo_begin(struct controller *c, const struct event *e, s
                                  restored > 0 ? "Topic %.*s has its former retention. "
                                               : "The retention of %.*s has changed since, and stays. ",
                                  SLICE_ARG(e->subject));
+    if (*retention && is_of_copy(c->image, e))
+        retention = arena_printf(c->arena, "%sIt is a mirror's copy, so check the source's retention too. ",
+                                 retention);
     if (older >= 0)
         retention = arena_printf(c->arena, "%sIt still keeps less by entry %lld: undo that next. ", retention,
                                  (long long)older);

@@ -77,6 +77,24 @@ def test_a_retention_that_lasts_across_a_failback_has_an_entry_for_each_side(eas
     assert 'retention.bytes' not in east.admin('topics', 'describe', name).stdout
 
 
+def test_a_retention_is_put_back_at_the_source_before_its_undo_on_the_copy(east, west):
+    name = 'switched'
+    east.create_topic(name, [[1]], SMALL_SEGMENTS | {'retention.bytes': 123456})
+    west.mirror(name, east)
+    old = write(east, name, 'old', 3)
+    wait_equal(east, west, name)
+    east.admin('topics', 'alter', name, '--config', 'retention.bytes=1', '--yes')
+    until('the removal', lambda: east.values(name) == old[2:])
+    west.admin('mirror', 'reverse', name)
+    entry, = trims_of(east, name)
+    refused = east.admin('undo', entry, check=False)
+    assert refused.returncode == 1 and 'Set retention.bytes back to 123456 at the source' in refused.stderr
+    assert '123456' not in east.admin('configs', 'describe', name).stdout
+    west.admin('topics', 'alter', name, '--config', 'retention.bytes=123456', '--yes')
+    until('the copied config', lambda: '123456' in east.admin('configs', 'describe', name).stdout)
+    assert undone(east, entry) == old[:2]
+
+
 def test_an_accepted_retention_gets_no_new_entry_from_the_one_before_the_failback(east, west):
     name = 'meant'
     east.create_topic(name, [[1]], SMALL_SEGMENTS)
