@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads each partition's topic id and last leader epoch from its directory.
+// Reads each partition's topic id and last leader epoch from its directory, and what the kept logs hold.
 #include "core/recovery/log_inventory.h"
 
 #include "core/base/mem.h"
 #include "core/base/path.h"
 #include "core/config/resolve.h"
 #include "core/metadata/topic_name.h"
+#include "storage/format/checkpoint.h"
 #include "storage/format/epoch_cache.h"
 #include "storage/format/meta_properties.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/dir/log_dir.h"
 #include "storage/small_file.h"
+#include "storage/undo/kept_list.h"
 
 struct inventory {
     struct vfs *fs;             // disk
@@ -19,6 +21,7 @@ struct inventory {
     struct uuid dir_id;         // its directory.id
     copy_log *logs;             // found so far
     size_t count, cap;          // of them
+    struct strbuf kept;         // the copy_kept_log found so far
     struct errmsg *msg;         // of the caller
 };
 
@@ -64,17 +67,64 @@ static int add_log(struct inventory *inv, const char *path, const char *topic, p
     return 0;
 }
 
+static int take_start(void *data, const struct checkpoint_entry *e)
+{
+    copy_kept_log *kept = data;
+    if (e->partition == kept->partition && slice_equal(e->topic, kept->topic) && e->offset > kept->removed_to)
+        kept->removed_to = e->offset;
+    return 0;
+}
+
+// The last removed records stay in the live log if they share a segment with later ones.
+static void reach_to_log_start(struct inventory *inv, copy_kept_log *kept)
+{
+    char segment[LAYOUT_PATH_BYTES], *text = NULL;
+    size_t len = 0;
+    const char *live = arena_printf(&inv->copy->arena, "%s/" SLICE_FMT "-%d", inv->dir,
+                                    SLICE_ARG(kept->topic), kept->partition);
+    if (!layout_path(segment, live, kept->removed_to, LAYOUT_LOG, LAYOUT_PLAIN) ||
+        inv->fs->ops->stat(inv->fs, segment, &(struct vfs_stat){0}) != 0)
+        return;
+    char *path = path_join(inv->dir, CHECKPOINT_LOG_START);
+    if (small_file_read(inv->fs, path, &text, &len, NULL) == 0) {
+        (void)checkpoint_parse(slice_of(text, len), take_start, kept, NULL);
+        mem_free(text);
+    }
+    mem_free(path);
+}
+
+static int add_kept_log(struct inventory *inv, const char *path, const char *topic)
+{
+    struct kept_contents found;
+    int err = kept_log_inspect(inv->fs, path, &found);
+    if (err != 0)
+        return err == ERR_NOTFOUND ? 0 : err;
+    copy_kept_log kept = {.topic = arena_dup_slice(&inv->copy->arena, slice_str(topic)),
+                          .topic_tag = (int32_t)found.log.topic_tag,
+                          .partition = found.log.partition,
+                          .event = found.log.event,
+                          .has_log = found.log.has_log,
+                          .has_segments = found.has_segments,
+                          .leader_epoch = checkpointed_epoch(inv->fs, path),
+                          .removed_from = found.removed.from,
+                          .removed_to = found.removed.to};
+    if (kept.removed_to > 0)
+        reach_to_log_start(inv, &kept);
+    strbuf_add(&inv->kept, &kept, sizeof kept);
+    return 0;
+}
+
 static int visit(void *data, const char *name, bool is_dir)
 {
     struct inventory *inv = data;
     char topic[TOPIC_NAME_BYTES_MAX + 1];
     partition_id partition = 0;
     enum log_dir_kind kind = LOG_DIR_FOREIGN;
-    if (!is_dir || !log_dir_parse_name(name, topic, &partition, &kind) || kind != LOG_DIR_PARTITION ||
-        strcmp(topic, TOPIC_CLUSTER_METADATA) == 0)
+    if (!is_dir || !log_dir_parse_name(name, topic, &partition, &kind) ||
+        (kind != LOG_DIR_PARTITION && kind != LOG_DIR_DELETED) || strcmp(topic, TOPIC_CLUSTER_METADATA) == 0)
         return 0;
     char *path = path_join(inv->dir, name);
-    int err = add_log(inv, path, topic, partition);
+    int err = kind == LOG_DIR_DELETED ? add_kept_log(inv, path, topic) : add_log(inv, path, topic, partition);
     mem_free(path);
     return err;
 }
@@ -106,6 +156,11 @@ int log_inventory_take(struct vfs *fs, const struct server_config *config, struc
         h->logs = arena_dup(&copy->arena, inv.logs, inv.count * sizeof *inv.logs);
         h->logs_count = (int32_t)inv.count;
     }
+    if (err == 0 && inv.kept.len > 0) {
+        h->kept_logs = arena_dup(&copy->arena, inv.kept.data, inv.kept.len);
+        h->kept_logs_count = (int32_t)(inv.kept.len / sizeof *h->kept_logs);
+    }
+    strbuf_fini(&inv.kept);
     mem_free(inv.logs);
     struct config_chain chain = {.file = &config->values};
     h->logs_listed = err == 0;

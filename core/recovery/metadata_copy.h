@@ -11,6 +11,7 @@
 #include "core/recovery/history_marks.h"
 
 typedef struct kp_metadata_copy_header_log copy_log;
+typedef struct kp_metadata_copy_header_kept_log copy_kept_log;
 
 struct metadata_copy {
     struct kp_metadata_copy_header header; // its texts and logs are in `arena`

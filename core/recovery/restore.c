@@ -15,6 +15,8 @@
 #include "core/metadata/replay.h"
 #include "core/metadata/tier_heads.h"
 #include "core/metadata/topic_name.h"
+#include "core/recovery/restored_drills.h"
+#include "core/recovery/undo/restored_events.h"
 
 // A log on some broker's disk.
 struct found_log {
@@ -44,6 +46,7 @@ struct restore {
     struct candidate *candidates;  // those on the disks first
     size_t candidates_count;       // of them
     struct hmap by_name;           // the candidate that gets each name
+    struct hmap deleted;           // ids of the backup's topics whose logs are kept for an undo
     struct hmap listed;            // brokers that have listed their logs
     struct hmap used_dirs;         // directories in which they have found one
     struct arena scratch;          // of `records`
@@ -139,7 +142,7 @@ static void gather_candidates(struct restore *r)
     hmap_fini(&on_disk);
     for (c = r->candidates; c < r->candidates + r->candidates_count; c++) {
         const struct candidate *rival = hmap_get(&r->by_name, c->name);
-        if (!rival || c->seen_ms > rival->seen_ms)
+        if (!hmap_get_uuid(&r->deleted, c->id) && (!rival || c->seen_ms > rival->seen_ms))
             (void)hmap_put(&r->by_name, c->name, c);
     }
 }
@@ -382,7 +385,9 @@ static int restore_topic(struct restore *r, const struct candidate *c)
     struct kp_topic_record *topic = &record_list_add(&r->records, METADATA_TOPIC, 0)->body.topic;
     topic->name = c->name;
     topic->topic_id = c->id;
-    if (!c->old)
+    if (c->old)
+        restored_drills_promote(r->backup, c->old, &r->records, r->f->notes);
+    else
         adopt(r, c, partitions);
     int err = replay_records(r);
     struct holders model = holders_at(c, 0, c->logs_count > 0 ? c->logs->log->partition : 0);
@@ -417,9 +422,11 @@ int restore_topics(const struct founding *f, struct image_builder *b, struct err
     hmap_init(&r.by_name, HMAP_SLICE);
     hmap_init(&r.listed, HMAP_U64);
     hmap_init(&r.used_dirs, HMAP_UUID);
+    hmap_init(&r.deleted, HMAP_UUID);
+    restored_events_store(f, &r.records, &r.deleted);
+    int err = replay_records(&r);
     gather_logs(&r);
     gather_candidates(&r);
-    int err = 0;
     for (const struct candidate *c = r.candidates; err == 0 && c < r.candidates + r.candidates_count; c++) {
         bool restored = hmap_get(&r.by_name, c->name) == c;
         err = restored ? restore_topic(&r, c) : drop_heads(&r, c);
@@ -428,6 +435,7 @@ int restore_topics(const struct founding *f, struct image_builder *b, struct err
                           SLICE_FMT ": the logs of an older topic of this name will be kept as strays\n",
                           SLICE_ARG(c->name));
     }
+    hmap_fini(&r.deleted);
     hmap_fini(&r.used_dirs);
     hmap_fini(&r.listed);
     hmap_fini(&r.by_name);

@@ -7,6 +7,9 @@
 //  - A topic that the metadata lacks is adopted, with unlimited retention because its settings are unknown.
 //  - A topic has as many partitions as any copy of the metadata or any log shows.
 //  - Of several topics with one name the newest is used. The brokers keep the others' logs as strays.
+//  - A drill becomes a forced promotion (restored_drills.h).
+//  - What the brokers keep for an undo gets its event again, and a topic that is kept so stays deleted
+//    (undo/restored_events.h).
 #ifndef KRAFT_RECOVERY_RESTORE_H
 #define KRAFT_RECOVERY_RESTORE_H
 

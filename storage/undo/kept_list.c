@@ -154,6 +154,30 @@ time_ms kept_log_first_use(struct log_dir *d, struct kept_log *log)
     return log->first_use;
 }
 
+static int add_content(void *data, const char *name, bool is_dir)
+{
+    struct kept_contents *c = data;
+    struct segment_file s;
+    c->log.has_log |= layout_parse(name).kind == LAYOUT_LOG;
+    c->has_segments |= kept_segment_has_name(name);
+    if (!kept_segment_parse_name(name, &s))
+        return 0;
+    if (c->removed.to == 0 || s.base < c->removed.from)
+        c->removed.from = s.base;
+    if (s.end > c->removed.to)
+        c->removed.to = s.end;
+    return 0;
+}
+
+int kept_log_inspect(struct vfs *fs, const char *folder, struct kept_contents *out)
+{
+    const char *slash = strrchr(folder, '/');
+    *out = (struct kept_contents){0};
+    if (!kept_log__parse_name(slash ? slash + 1 : folder, &out->log))
+        return ERR_NOTFOUND;
+    return fs->ops->list(fs, folder, add_content, out);
+}
+
 // ---- the list
 
 struct scan {

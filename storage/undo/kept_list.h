@@ -5,6 +5,7 @@
 #define KRAFT_STORAGE_UNDO_KEPT_LIST_H
 
 #include "core/base/strbuf.h"
+#include "core/base/undo/removed_ranges.h"
 #include "storage/undo/kept_log.h"
 
 struct kept_log {
@@ -19,6 +20,15 @@ struct kept_log {
     bool has_changed;   // this and the next two are for the list's owner to reset
     uint64_t seen_bytes, peak_bytes;
 };
+
+// What the directory of a kept log holds, for a reader that has not opened its log directory.
+struct kept_contents {
+    struct kept_log log;          // its event, partition, topic_tag and has_log
+    bool has_segments;            // or the mark of expired ones
+    struct removed_range removed; // from the first to the last of them; zeros without any
+};
+// ERR_NOTFOUND: `folder` is not a kept log.
+int kept_log_inspect(struct vfs *fs, const char *folder, struct kept_contents *out);
 
 // Start with zeros.
 struct kept_logs {

@@ -32,7 +32,7 @@ static void format_name(const struct segment_file *s, char out[NAME_BYTES])
                    s->is_sparse ? "-sparse" : "");
 }
 
-static bool parse_name(const char *name, struct segment_file *out)
+bool kept_segment_parse_name(const char *name, struct segment_file *out)
 {
     char *rest = NULL, again[NAME_BYTES];
     if (strncmp(name, PREFIX, sizeof PREFIX - 1) != 0)
@@ -51,7 +51,7 @@ static bool has_prefix(const char *file, const char *prefix)
 
 bool kept_segment_has_name(const char *file)
 {
-    return parse_name(file, &(struct segment_file){0}) || has_prefix(file, TIMES_PREFIX) ||
+    return kept_segment_parse_name(file, &(struct segment_file){0}) || has_prefix(file, TIMES_PREFIX) ||
            has_prefix(file, EXPIRED_PREFIX);
 }
 
@@ -128,7 +128,7 @@ static int add_kept(void *data, const char *name, bool is_dir)
 {
     const struct listing *l = data;
     struct segment_file s;
-    if (!is_dir && parse_name(name, &s)) {
+    if (!is_dir && kept_segment_parse_name(name, &s)) {
         s.path = path_join(l->folder, name);
         add(l->list, s);
     }

@@ -71,5 +71,7 @@ int kept_segments_expire(struct log_dir *d, const struct segment_files *files, s
 
 // Whether it is one of the three kinds of files.
 bool kept_segment_has_name(const char *file);
+// False unless the file is a kept segment. Leaves out->path NULL.
+bool kept_segment_parse_name(const char *name, struct segment_file *out);
 
 #endif

@@ -54,6 +54,15 @@ def succeed(command, node, *args):
     return done.stdout
 
 
+def restore_single(node, backup):
+    """Stops a cluster's only node, and starts it on a backup of its metadata. Returns the plan."""
+    node.stop()
+    lose_metadata(node)
+    plan = succeed('restore', node, '--backup', backup)
+    node.start()
+    return plan
+
+
 def refusal(command, node, *args):
     done = run(command, node, *args)
     assert done.returncode == 1, done.text

@@ -11,8 +11,6 @@
 #include "core/protocol/gen/report_history_request.h"
 #include "core/security/authorize.h"
 
-#define EPOCH_KEY SLICE_LIT("epoch")
-#define CONFIG_PREFIX "config "
 #define IDLE_GROUPS_MAX 1000
 #define RECORDS_OF_BARE_EVENT 3
 #define DETAIL_BYTES_MAX (2U << 20) // of one request; the rest of its batch needs room too
@@ -52,15 +50,17 @@ static bool is_throttle(struct slice key)
            slice_equal_str(key, "follower.replication.throttled.replicas");
 }
 
-static void store_configs(struct controller *c, const struct event *e, struct record_list *records)
+void topic_deleted_store_configs(const struct image *image, const struct event *e,
+                                 struct record_list *records)
 {
-    const struct image_config *own = image_config(c->image, CONFIG_RESOURCE_TOPIC, e->subject);
+    const struct image_config *own = image_config(image, CONFIG_RESOURCE_TOPIC, e->subject);
     for (int32_t i = 0; own && i < own->entries_count; i++) {
         const struct image_config_entry *entry = &own->entries[i];
         if (!is_throttle(entry->key))
-            event_set_detail(records, e->id,
-                             slice_str(arena_printf(c->arena, CONFIG_PREFIX "%.*s", SLICE_ARG(entry->key))),
-                             entry->value);
+            event_set_detail(
+                records, e->id,
+                slice_str(arena_printf(records->arena, DELETED_CONFIG_PREFIX "%.*s", SLICE_ARG(entry->key))),
+                entry->value);
     }
 }
 
@@ -83,8 +83,8 @@ static const char *store_details(struct controller *c, const struct event *e, co
     if (!has_holder)
         return "no replica was known to be whole";
     uint32_t before = records->count;
-    event_set_detail(records, e->id, EPOCH_KEY, slice_str(arena_printf(c->arena, "%d", epoch)));
-    store_configs(c, e, records);
+    event_set_detail(records, e->id, DELETED_EPOCH_KEY, slice_str(arena_printf(c->arena, "%d", epoch)));
+    topic_deleted_store_configs(c->image, e, records);
     positions_include_share_groups(records, c->image, e, e->time);
     bool fits = kept_partitions_store(records, c->image, e->id, partitions, count);
     size_t sum = *bytes;
@@ -207,7 +207,7 @@ static struct refusal undo(struct controller *c, const struct event *e, struct u
     int32_t count = 0;
     const struct image_config_entry *details = event_details(c->image, e->id, &count);
     struct image_config_entry *configs = arena_alloc(c->arena, ((size_t)count + 1) * sizeof *configs);
-    struct slice epoch = event_detail(c->image, e->id, EPOCH_KEY);
+    struct slice epoch = event_detail(c->image, e->id, DELETED_EPOCH_KEY);
     struct kept_topic topic = {.name = e->subject,
                                .epoch = (leader_epoch)private_state_take_number(&epoch),
                                .configs = configs,
@@ -215,7 +215,7 @@ static struct refusal undo(struct controller *c, const struct event *e, struct u
     for (int32_t i = 0; i < count; i++) {
         configs[topic.configs_count] = details[i];
         topic.configs_count +=
-            private_state_take_prefix(&configs[topic.configs_count].key, SLICE_LIT(CONFIG_PREFIX));
+            private_state_take_prefix(&configs[topic.configs_count].key, SLICE_LIT(DELETED_CONFIG_PREFIX));
     }
     topic.partitions = kept_partitions_read(c->image, e->id, c->arena, &topic.partitions_count);
     struct refusal no = topic_undo_begin(c, e, &topic, undo, records);

@@ -7,8 +7,15 @@
 #define KRAFT_CONTROLLER_TOPIC_DELETED_H
 
 #include "core/controller/controller.h"
+#include "core/controller/undo/history.h"
+
+#define DELETED_EPOCH_KEY SLICE_LIT("epoch")
+#define DELETED_CONFIG_PREFIX "config "
 
 // Appends the events of the topics that `records` removes, as far as the operation has room.
 void topic_deleted_store_events(struct controller *c, struct record_list *records);
+// Appends the details for the configs that the event's subject has in the image.
+void topic_deleted_store_configs(const struct image *image, const struct event *e,
+                                 struct record_list *records);
 
 #endif
