@@ -330,6 +330,7 @@ void group_end_transaction(struct shard *s, const struct txn_marker *marker)
 {
     journal_add_marker(&s->journal, s->wall, marker);
     offsets_end_transaction(s, marker->producer_id, marker->commit);
+    topic_positions_end_transaction(s, marker->producer_id, marker->commit);
 }
 
 // ---- fetch

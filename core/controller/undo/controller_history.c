@@ -5,6 +5,7 @@
 #include "core/controller/undo/event_kind.h"
 #include "core/controller/undo/event_parts.h"
 #include "core/controller/undo/history_limits.h"
+#include "core/controller/undo/positions.h"
 #include "core/controller/undo/removal.h"
 #include "core/controller/undo/topic_undo.h"
 #include "core/metadata/undo/undo_rule.h"
@@ -198,6 +199,12 @@ static struct refusal alter(struct controller *c, const struct kp_alter_history_
     if (e.state != EVENT_KEPT)
         return controller__refuse(c, KE_DUPLICATE_RESOURCE, "The entry %s.",
                                   e.state == EVENT_UNDONE ? "has been undone" : "is being undone");
+    if (positions_await_transaction(c->image, e.id))
+        return controller__refuse(
+            c, KE_POLICY_VIOLATION,
+            "A transaction that is still open decides a group's position in %.*s. Try again "
+            "once it has ended or timed out; 'kraft-admin txn list' shows it.",
+            SLICE_ARG(e.subject));
     struct refusal gate = controller__require(c, CAPABILITY_HISTORY, KE_UNSUPPORTED_VERSION);
     return gate.code != KE_NONE ? gate : kinds[e.type]->undo(c, &e, undo, records);
 }

@@ -349,6 +349,7 @@ static struct refusal report(struct controller *c, const struct kp_report_histor
                    {REPORT_UNDONE, note_undone},
                    {REPORT_POSITIONS, position_reports_store},
                    {REPORT_SHARE_POSITIONS, position_reports_store},
+                   {REPORT_PENDING, position_reports_pending},
                    {REPORT_RESTORED, position_reports_restored},
                    {REPORT_ABSENT, position_reports_absent}};
     for (size_t i = 0; in->details_count > 0 && i < sizeof reports / sizeof *reports; i++)

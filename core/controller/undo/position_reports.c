@@ -61,6 +61,20 @@ enum kafka_error position_reports_store(struct controller *c, const struct kp_re
     return KE_NONE;
 }
 
+enum kafka_error position_reports_pending(struct controller *c, const struct kp_report_history_request *in,
+                                          struct record_list *records)
+{
+    struct slice head = in->details[0].value;
+    partition_id shard = take_shard(c, &head);
+    struct event e;
+    if (shard < 0)
+        return KE_INVALID_REQUEST;
+    if (event_find(c->image, in->id, &e) && e.type != EVENT_OFFSETS_CHANGED && e.state == EVENT_KEPT &&
+        !positions_are_stored(c->image, e.id, shard))
+        positions_mark_pending(records, e.id, shard);
+    return KE_NONE;
+}
+
 enum kafka_error position_reports_restored(struct controller *c, const struct kp_report_history_request *in,
                                            struct record_list *records)
 {

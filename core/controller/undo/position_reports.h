@@ -16,6 +16,8 @@ bool position_reports_decode(const struct kp_report_history_request *in, struct 
 // REPORT_ABSENT. One that comes too late is accepted and ignored.
 enum kafka_error position_reports_store(struct controller *c, const struct kp_report_history_request *in,
                                         struct record_list *records);
+enum kafka_error position_reports_pending(struct controller *c, const struct kp_report_history_request *in,
+                                          struct record_list *records);
 enum kafka_error position_reports_restored(struct controller *c, const struct kp_report_history_request *in,
                                            struct record_list *records);
 enum kafka_error position_reports_absent(struct controller *c, const struct kp_report_history_request *in,

@@ -252,6 +252,36 @@ bool positions_are_lost(const struct image *image, log_offset id)
     return !slice_is_null(event_detail(image, id, SLICE_LIT(PREFIX "lost")));
 }
 
+static struct slice pending_key(partition_id shard, struct key *key)
+{
+    (void)snprintf(key->text, sizeof key->text, PREFIX "%d pending", shard);
+    return slice_str(key->text);
+}
+
+void positions_mark_pending(struct record_list *records, log_offset id, partition_id shard)
+{
+    struct key key;
+    event_set_detail(records, id, pending_key(shard, &key), SLICE_LIT("true"));
+}
+
+// After a downgrade, nothing may wait for a coordinator that does not know the mark.
+bool positions_are_pending(const struct image *image, log_offset id, partition_id shard)
+{
+    struct key key;
+    return !slice_is_null(event_detail(image, id, pending_key(shard, &key))) &&
+           !positions_are_stored(image, id, shard) &&
+           release_cluster_can(image, CAPABILITY_SHARE_POSITIONS, NULL);
+}
+
+bool positions_await_transaction(const struct image *image, log_offset id)
+{
+    const struct image_topic *t = image_topic_named(image, SLICE_LIT(TOPIC_CONSUMER_OFFSETS));
+    for (partition_id shard = 0; t && shard < topic_partition_count(t); shard++)
+        if (topic_partition(t, shard)->leader != LEADER_NONE && positions_are_pending(image, id, shard))
+            return true;
+    return false;
+}
+
 // ---- share groups
 
 static const struct image_topic *share_state_topic(const struct image *image)

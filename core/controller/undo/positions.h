@@ -9,6 +9,7 @@
 //                         groups are under the negative SHARD of positions_of_share_groups
 //   group share           the event keeps the positions of share groups too; the time of what it records
 //   group after           the event whose undo was still filling the topic, if both keep those
+//   group SHARD pending   that shard's positions follow once its open transactions have ended
 //   group SHARD restored  the id of the new topic, once the shard has stored them for it
 //   group lost            some positions found no room, or could not be read
 //
@@ -27,6 +28,7 @@
 #define REPORT_CHANGE "change"         // offsets_change_format(), for a new event
 #define REPORT_UNDONE "undone"         // ATTEMPT [REFUSAL], of a group's event
 #define REPORT_POSITIONS "positions"   // SHARD [lost], for a topic's event
+#define REPORT_PENDING "pending"       // SHARD, whose REPORT_POSITIONS waits for a transaction
 #define REPORT_RESTORED "restored"     // SHARD NEW-TOPIC-ID
 #define REPORT_ABSENT "absent"         // every value is a name; it fails if there is such a topic
 #define REPORT_SHARE_POSITIONS "share" // like REPORT_POSITIONS, for the shard's share groups
@@ -72,6 +74,12 @@ bool positions_have_group(const struct image *image, log_offset id, partition_id
 size_t positions_stored_bytes(const struct image *image, log_offset id);
 void positions_mark_lost(struct record_list *records, log_offset id);
 bool positions_are_lost(const struct image *image, log_offset id); // some are
+
+void positions_mark_pending(struct record_list *records, log_offset id, partition_id shard);
+// Whether the shard has said that it waits for a transaction, and its positions have yet to follow.
+bool positions_are_pending(const struct image *image, log_offset id, partition_id shard);
+// Whether that holds for any shard that has a leader.
+bool positions_await_transaction(const struct image *image, log_offset id);
 
 // ---- share groups
 

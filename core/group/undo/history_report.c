@@ -22,7 +22,9 @@ static bool is_of_change(const struct history_report *r)
 // No undo waits for these, if the controller is of a release that does not know them.
 static bool may_be_refused(const struct history_report *r)
 {
-    return is_of_change(r) || slice_equal_str(r->request.details[0].key, REPORT_SHARE_POSITIONS);
+    struct slice key = r->request.details[0].key;
+    return is_of_change(r) || slice_equal_str(key, REPORT_SHARE_POSITIONS) ||
+           slice_equal_str(key, REPORT_PENDING);
 }
 
 static void free_report(struct history_report *r)

@@ -35,6 +35,7 @@ struct offset_history {
     struct hmap undos;       // event id -> struct group_undo
     struct hmap topics;      // event id -> struct topic_event
     struct hmap awaited;     // id of a deleted topic whose offsets stay for now -> its struct topic_event
+    int32_t undecided;       // of `topics`, those whose positions wait for a transaction
     struct shard_timer wait; // limits how long commits are deferred for those
 
     struct hmap share_events;        // event id -> struct share_event
@@ -98,6 +99,8 @@ void former_offsets_fini(struct offset_history *h);
 void topic_positions_collect(struct shard *s, const struct event *events, int32_t count);
 // `e` is NULL if the event is gone. True: the offsets of its topic may be deleted now.
 bool topic_positions_follow(struct shard *s, log_offset id, const struct event *e);
+// Hands in the positions that have waited for this producer's marker.
+void topic_positions_end_transaction(struct shard *s, int64_t producer_id, bool commit);
 // Defers a commit that would replace awaited offsets, or returns the error for one that cannot wait.
 int16_t topic_positions_defer(struct shard *s, struct shard_call *call, bool can_wait);
 // Like former_offsets_are_held, but only against deletions: an undo replaces no offset of a new topic.

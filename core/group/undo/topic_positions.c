@@ -5,6 +5,11 @@
 // The offsets of a deleted topic are *awaited* until the image shows them in the event. They stay in the
 // shard's log for that long, where the next coordinator would find them, but no client sees them.
 //
+// A transaction can commit after the event, with offsets that it has sent before. Its output then stands, so
+// a group that went back to its earlier position would do that work twice. The shard therefore hands in its
+// positions only when such transactions have ended, and the controller refuses the undo until then. If
+// something cannot wait for that, the event says that positions were not kept.
+//
 // The positions are written in the step that first sees the new topic, so before any request can name it.
 // Those of share groups take longer (share_positions.c).
 #include "core/base/mem.h"
@@ -18,15 +23,24 @@
 #define ASKED_TOPICS_MAX 1000 // unknown ones, in one question to the controller
 #define TOPIC_IDS_FROM 10     // version of OffsetFetch
 
+// The position that a group gets if an open transaction commits.
+struct pending_position {
+    int64_t producer_id;
+    struct position position;
+    struct pending_position *next;
+};
+
 // An event of a topic in which this shard has positions, or whose undo it has answered.
 struct topic_event {
     log_offset id;
     struct uuid topic;
-    struct arena arena;        // of the next
-    struct positions unstored; // until the image shows them
-    struct uuid restored;      // the new topic that has got them; zero none
-    struct uuid confirmed;     // the last one for which that has been reported
-    struct topic_event *next;  // while collecting: of the same name
+    struct arena arena;               // of the next two
+    struct positions unstored;        // until the image shows them
+    struct pending_position *pending; // those are not handed in while there are any
+    bool has_given_up;                // they were handed in all the same
+    struct uuid restored;             // the new topic that has got them; zero none
+    struct uuid confirmed;            // the last one for which that has been reported
+    struct topic_event *next;         // while collecting: of the same name
 };
 
 static struct offset_history *history_of(struct shard *s)
@@ -75,13 +89,68 @@ static void collect_group(const struct group *g, const struct hmap *by_name)
     }
 }
 
-static void hand_in(struct shard *s, const struct event *e, struct topic_event *t)
+// A transaction's offset counts only if no later one has been committed (offsets.h).
+static void collect_pending(const struct pending_offsets *of, const struct hmap *by_name)
+{
+    const struct group *g = of->group;
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&of->topics, &at));) {
+        const struct topic_offsets *sent = slot->value, *stored = hmap_get(&g->offsets, sent->name);
+        for (struct topic_event *t = hmap_get(by_name, sent->name); t; t = t->next) {
+            struct slice group = arena_dup_slice(&t->arena, g->id);
+            for (const struct committed_offset *o = sent->items; o < sent->items + sent->count; o++) {
+                const struct committed_offset *rival = offsets_find(stored, o->partition);
+                if (!is_in(g->shard->image, sent->name, o, t->topic) || (rival && rival->order > o->order))
+                    continue;
+                struct pending_position *p = arena_alloc(&t->arena, sizeof *p);
+                *p = (struct pending_position){
+                    of->producer_id, offset_history_position(group, t->topic, o->partition, o, &t->arena),
+                    t->pending};
+                t->pending = p;
+            }
+        }
+    }
+}
+
+static void hand_in(struct shard *s, struct topic_event *t, bool is_whole)
 {
     struct slice *texts = NULL;
     int32_t count = 0;
-    bool is_whole = positions_encode(&t->unstored, POSITIONS_REPORT_BYTES_MAX, &texts, &count);
+    is_whole &= positions_encode(&t->unstored, POSITIONS_REPORT_BYTES_MAX, &texts, &count);
     struct slice head = slice_str(arena_printf(&s->scratch, "%d %s", s->partition, is_whole ? "" : "lost"));
     history_report_send(s, history_report_create(t->id, REPORT_POSITIONS, head, texts, count));
+}
+
+static void stop_waiting(struct shard *s, struct topic_event *t)
+{
+    history_of(s)->undecided -= t->pending != NULL;
+    t->pending = NULL;
+}
+
+// Hands in the positions although a transaction may yet change them.
+static void give_up_waiting(struct shard *s, struct topic_event *t)
+{
+    if (!t->pending)
+        return;
+    stop_waiting(s, t);
+    t->has_given_up = true;
+    hand_in(s, t, false);
+}
+
+// After a removal the groups move on, so their positions were lost with a coordinator that has waited.
+static void begin(struct shard *s, const struct event *e, struct topic_event *t)
+{
+    bool has_waited = positions_are_pending(s->image, e->id, s->partition);
+    history_of(s)->undecided += t->pending != NULL;
+    if (has_waited && e->type == EVENT_RECORDS_REMOVED) {
+        stop_waiting(s, t);
+        hand_in(s, t, false);
+    } else if (t->pending) {
+        struct slice head = slice_str(arena_printf(&s->scratch, "%d", s->partition));
+        history_report_send(s, history_report_create(t->id, REPORT_PENDING, head, NULL, 0));
+    } else {
+        hand_in(s, t, true);
+    }
     hmap_put_u64(&history_of(s)->topics, (uint64_t)t->id, t);
     if (e->type == EVENT_TOPIC_DELETED && release_cluster_can(s->image, CAPABILITY_HISTORY, NULL))
         hmap_put_uuid(&history_of(s)->awaited, t->topic, t);
@@ -114,14 +183,59 @@ void topic_positions_collect(struct shard *s, const struct event *events, int32_
         }
     }
     size_t at = 0;
-    for (const struct hmap_slot *slot; hmap_count(&by_name) > 0 && (slot = hmap_next(groups, &at));)
-        collect_group(slot->value, &by_name);
+    for (const struct hmap_slot *slot; hmap_count(&by_name) > 0 && (slot = hmap_next(groups, &at));) {
+        const struct group *g = slot->value;
+        collect_group(g, &by_name);
+        LIST_FOR_EACH(it, &g->pending)
+        {
+            collect_pending(LIST_ENTRY(it, struct pending_offsets, of_group), &by_name);
+        }
+    }
     hmap_fini(&by_name);
     for (int32_t i = 0; i < count; i++) {
-        if (found[i] && found[i]->unstored.count > 0)
-            hand_in(s, &events[i], found[i]);
+        if (found[i] && (found[i]->unstored.count > 0 || found[i]->pending))
+            begin(s, &events[i], found[i]);
         else if (found[i])
             destroy(found[i]);
+    }
+}
+
+static void set_position(struct positions *list, struct position p)
+{
+    for (struct position *at = list->items; at && at < list->items + list->count; at++) {
+        if (at->partition == p.partition && slice_equal(at->group, p.group)) {
+            *at = p;
+            return;
+        }
+    }
+    positions_add(list, p);
+}
+
+static void decide(struct shard *s, struct topic_event *t, int64_t producer_id, bool commit)
+{
+    for (struct pending_position **link = &t->pending, *p; (p = *link) != NULL;) {
+        if (p->producer_id != producer_id) {
+            link = &p->next;
+            continue;
+        }
+        if (commit)
+            set_position(&t->unstored, p->position);
+        *link = p->next;
+    }
+    if (t->pending)
+        return;
+    history_of(s)->undecided--;
+    hand_in(s, t, true);
+}
+
+void topic_positions_end_transaction(struct shard *s, int64_t producer_id, bool commit)
+{
+    struct offset_history *h = history_of(s);
+    size_t at = 0;
+    for (const struct hmap_slot *slot; h->undecided > 0 && (slot = hmap_next(&h->topics, &at));) {
+        struct topic_event *t = slot->value;
+        if (t->pending)
+            decide(s, t, producer_id, commit);
     }
 }
 
@@ -129,6 +243,7 @@ void topic_positions_collect(struct shard *s, const struct event *events, int32_
 static bool let_go(struct shard *s, struct topic_event *t)
 {
     struct offset_history *h = history_of(s);
+    stop_waiting(s, t);
     arena_fini(&t->arena);
     arena_init(&t->arena);
     t->unstored = (struct positions){.arena = &t->arena};
@@ -144,9 +259,13 @@ static void wait_is_over(struct shard *s, struct shard_timer *timer)
     shard_resume(s, &history_of(s)->awaited, KE_COORDINATOR_LOAD_IN_PROGRESS);
 }
 
+// The open transaction may be the caller's own, so a commit cannot wait for its end.
 int16_t topic_positions_defer(struct shard *s, struct shard_call *call, bool can_wait)
 {
     struct offset_history *h = history_of(s);
+    size_t at = 0;
+    for (const struct hmap_slot *slot; h->undecided > 0 && (slot = hmap_next(&h->awaited, &at));)
+        give_up_waiting(s, slot->value);
     if (!can_wait)
         return KE_COORDINATOR_LOAD_IN_PROGRESS;
     if (!shard_timer_running(&h->wait))
@@ -213,6 +332,9 @@ void topic_positions_confirm(struct shard *s, log_offset id)
     struct topic_event *t = hmap_get_u64(&history_of(s)->topics, (uint64_t)id);
     if (!t || uuid_equal(t->confirmed, t->restored))
         return;
+    // Reports overtake each other, and the undo must not end before the event says what was not kept.
+    if (t->has_given_up && !positions_are_stored(s->image, id, s->partition))
+        return;
     char topic[UUID_TEXT_BYTES];
     t->confirmed = t->restored;
     uuid_format(t->restored, topic);
@@ -239,10 +361,15 @@ bool topic_positions_follow(struct shard *s, log_offset id, const struct event *
     const struct image_topic *to = topic_positions_new_topic(s->image, e);
     bool has_share_groups = share_positions_follow(s, e);
     bool is_stored = positions_are_stored(s->image, id, s->partition);
-    if (!t && !to && !is_stored)
+    bool is_owed = !t && positions_are_pending(s->image, id, s->partition);
+    if (!t && !to && !is_stored && !is_owed)
         return false;
     if (!t)
         hmap_put_u64(topics, (uint64_t)id, t = create(e));
+    if (is_owed) // an earlier coordinator has waited for a transaction that has left no position
+        hand_in(s, t, e->type == EVENT_TOPIC_DELETED);
+    if (to)
+        give_up_waiting(s, t);
     if (to && !uuid_equal(t->restored, topic_id(to)))
         restore(s, e, t, to);
     if (to && !has_share_groups)
