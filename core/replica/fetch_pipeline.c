@@ -84,6 +84,24 @@ struct kp_pipeline_request pipeline_follower_request(const struct pipeline_follo
     return r;
 }
 
+bool follower_cursor_ask(struct follower_cursor *c, log_offset log_end, uint64_t serial)
+{
+    if (follower_cursor_is_at(c, log_end))
+        return true;
+    *c = (struct follower_cursor){log_end, serial};
+    return false;
+}
+
+// Offsets may have gaps, as in a compacted log, so the batches cannot show that an earlier answer is missing.
+// A follower that appended them behind one that it has dropped, or after a truncation, would lack records and
+// report them as copied. So an answer counts only if it names this log's end.
+bool follower_cursor_take(struct follower_cursor *c, struct kp_span span, log_offset log_end, bool is_error)
+{
+    bool applies = span.from == log_end;
+    c->sent_end = applies && !is_error ? span.to : -1;
+    return applies;
+}
+
 // ---- the leader ----
 
 void pipeline_leader_take(struct pipeline_leader *p, struct kp_pipeline_request r, mono_us arrived)

@@ -53,6 +53,36 @@ void pipeline_follower_answered(struct pipeline_follower *p, const struct kp_pip
 // What the link calls for. The caller sets the serial, and may lower the depth and the window.
 struct kp_pipeline_request pipeline_follower_request(const struct pipeline_follower *p, mono_us now);
 
+// What a follower knows of the leader's cursor for one partition.
+struct follower_cursor {
+    log_offset sent_end;   // where the leader reads on; -1: the next fetch has it start anew
+    uint64_t first_serial; // of the fetch that last did so
+};
+
+// No response that is on its way can be used. `next_serial` is that of the next fetch.
+static inline void follower_cursor_reset(struct follower_cursor *c, uint64_t next_serial)
+{
+    *c = (struct follower_cursor){-1, next_serial};
+}
+
+// Whether the follower has appended all that the leader has sent it so far, and nothing else.
+static inline bool follower_cursor_is_at(const struct follower_cursor *c, log_offset log_end)
+{
+    return c->sent_end == log_end;
+}
+
+// Whether a response with this serial was made before the leader started anew, and must be ignored.
+static inline bool follower_cursor_is_newer(const struct follower_cursor *c, uint64_t serial)
+{
+    return serial < c->first_serial;
+}
+
+// A fetch of a pipeline names the partition. Returns whether it asks the leader to read on.
+bool follower_cursor_ask(struct follower_cursor *c, log_offset log_end, uint64_t serial);
+// Returns whether the follower acts on an answer. Unless the cursor is at its log end afterwards, it resets
+// it.
+bool follower_cursor_take(struct follower_cursor *c, struct kp_span span, log_offset log_end, bool is_error);
+
 // ---- the leader ----
 
 // Of one fetch session. All zeros at first.

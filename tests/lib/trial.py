@@ -11,6 +11,7 @@ import threading
 import time
 
 import data_clients
+import delay_line
 import history
 import hosts
 import kraft
@@ -26,15 +27,18 @@ SETTINGS = {'log.segment.bytes': 1 << 20, 'metadata.log.max.record.bytes.between
 class World:
     """Controllers and brokers, apart or combined; use as a context manager."""
 
-    def __init__(self, combined=False, clocks=True, disks=True, namespaces=True, static=False, disk_mib=96, program=None, env=None, brokers=3):
-        """`static`: a quorum that the configuration names. `program` and `env`: another kraft-server, and variables for it."""
+    def __init__(self, combined=False, clocks=True, disks=True, namespaces=True, static=False, disk_mib=96, program=None, env=None, brokers=3, round_trip=0):
+        """`static`: a quorum that the configuration names. `program` and `env`: another kraft-server, and variables for it.
+        `round_trip`: seconds between the nodes."""
         self.root = tempfile.mkdtemp(prefix=f'kraft-nemesis-{os.getpid()}-')
         self.servers, self.failed, self.kept, self.static = [], False, None, static
         self.claims, self.claim_lock = set(), threading.Lock()
         names = [f'node-{i}' for i in (1, 2, 3)] if combined else [f'controller-{i}' for i in (1, 2, 3)] + [f'broker-{i}' for i in range(11, 11 + brokers)]
         self.hosts = hosts.Hosts(names, namespaces)
-        self.clock_files = {}
+        self.clock_files, self.delay = {}, None
         try:
+            if round_trip:
+                self.delay = delay_line.DelayLine(self.hosts, names, round_trip / 2)
             self.build(names, combined, clocks, disks and disk_mib, static, program, env or {})
         except BaseException:
             self.close()
@@ -89,6 +93,8 @@ class World:
         for s in self.servers:
             if s.disk:
                 s.disk.remove()
+        if self.delay:
+            self.delay.close()
         self.hosts.close()
         shutil.rmtree(self.root, ignore_errors=True)
 

@@ -26,6 +26,7 @@ BROKER_REPORTS = 'tests/unit/core/server/test_server broker_reports'
 BROKER_FILES = 'tests/unit/core/server/test_server broker_files'
 DEMOTION = 'tests/unit/core/controller/test_controller demotion'
 FETCH_SESSION = 'tests/unit/core/server/test_server fetch_session'
+DISTANT_FOLLOWERS = 'tests/unit/core/server/test_server distant_followers'
 BESIDE_DEMOTED = 'tests/unit/core/controller/test_controller beside_demoted'
 RAFT_MODEL = 'tests/unit/raft/raft_model --seeds 30'
 RAFT_WILD = 'tests/unit/raft/test_raft random wild 1 3'
@@ -73,6 +74,7 @@ TIER_REPLICAS = 'tests/unit/core/server/test_server tier_replicas'
 COMPACTED_REPLICAS = 'tests/unit/core/server/test_server follower_compaction'
 PATCHES = 'tests/unit/storage/test_storage patch'
 
+PIPELINE = 'core/replica/fetch_pipeline.c'
 STATE = 'core/replica/partition_state.c'
 JOURNAL = 'storage/journal/log_journal.c'
 
@@ -163,6 +165,15 @@ BUGS = [
     Bug('session-epoch-unchecked', 'core/server/broker/fetch_session.c', 's->in_use || s->epoch != in->session_epoch', 's->in_use', FETCH_SESSION),
 
     # Replication
+    Bug('sent-records-count-as-copied', STATE, 'o->log_end = offset;', 'o->log_end = sent_end;', SEARCH.format('pipeline')),
+    Bug('follower-appends-behind-a-missing-answer', PIPELINE, 'span.from == log_end', 'span.from >= log_end', SEARCH.format('pipeline')),
+    Bug('follower-reads-on-after-a-truncation', PIPELINE, 'if (follower_cursor_is_at(c, log_end))', 'if (c->first_serial > 0)',
+        DISTANT_FOLLOWERS),
+    Bug('leader-reads-on-after-a-truncation', PIPELINE, '|| c->cuts != s->cuts', '', 'tests/unit/core/replica/test_replica fetch_pipeline'),
+    Bug('follower-reports-before-its-sync', 'core/server/replication/fetcher_session.c',
+        'e->state == FOLLOWED_SYNCING ? e->synced.offset : e->at.log_end', 'e->at.log_end', DISTANT_FOLLOWERS),
+    Bug('distant-follower-never-catches-up', STATE, 'if (!measure_is_on_its_way(o))', 'if (!measure_is_on_its_way(o) || now > 0)',
+        DISTANT_FOLLOWERS),
     Bug('diverging-epoch-not-compared', 'core/replica/divergence.c', 'own.epoch < fetched.epoch ||', '', REPLICAS),
     Bug('new-leader-tells-an-early-end', 'core/server/partition/partition_read.c', 'if (end <= out->high_watermark)', 'if (end >= 0)', SIM),
     Bug('high-watermark-below-min-isr', STATE, '|| partition_state_under_min_isr(s)', '', REPLICA_STATE),

@@ -117,8 +117,7 @@ struct followed {
     struct partition *partition;    // one reference; NULL when REMOVED
     struct follower_position at;    // what the next fetch says, unless it is SYNCING
     struct epoch_end synced;        // what it says then
-    log_offset sent_end;            // where the leader reads on; -1: the next fetch has it start anew at `at`
-    uint64_t first_serial;          // of the fetch that last did so; earlier responses do not apply
+    struct follower_cursor cursor;  // which responses apply to it
     struct follower_source source;  // where the log was copied from
     struct list_node link;          // in the fetcher's list for its state
     struct list_node change_link;   // in `changed`
@@ -284,12 +283,6 @@ static inline bool fetcher__is_pipelined(const struct fetcher *f)
 static inline bool followed__is_fetched(const struct followed *e)
 {
     return e->state == FOLLOWED_FETCHING || e->state == FOLLOWED_SYNCING;
-}
-
-// Whether it has appended all that the leader has sent it so far, and nothing else.
-static inline bool followed__reads_on(const struct followed *e)
-{
-    return e->sent_end == e->at.log_end;
 }
 
 #endif

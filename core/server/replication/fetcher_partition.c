@@ -77,10 +77,8 @@ static void enter(struct followed *e, enum followed_state state)
     e->asked = false;
     list_remove(&e->link);
     list_add_tail(&f->in_state[state], &e->link);
-    if (!followed__is_fetched(e) || !followed__reads_on(e)) {
-        e->sent_end = -1;
-        e->first_serial = f->serial + 1;
-    }
+    if (!followed__is_fetched(e) || !follower_cursor_is_at(&e->cursor, e->at.log_end))
+        follower_cursor_reset(&e->cursor, f->serial + 1);
     if (state == FOLLOWED_FETCHING)
         e->synced = (struct epoch_end){e->at.last_epoch, e->at.log_end};
     if (state != FOLLOWED_SYNCING)
@@ -156,7 +154,7 @@ static bool needs_tier_resync(const struct followed *e)
 // way.
 static void proceed(struct followed *e, enum follow_result result, const struct errmsg *why)
 {
-    bool syncs = result == FOLLOW_UNFLUSHED && followed__reads_on(e);
+    bool syncs = result == FOLLOW_UNFLUSHED && follower_cursor_is_at(&e->cursor, e->at.log_end);
     bool is_ready = result == FOLLOW_READY || syncs;
     if (is_ready && e->at.start_unchecked) {
         enter(e, FOLLOWED_ASKING_START); // a fetch could make it join the ISR
@@ -194,7 +192,7 @@ static void go_on(struct followed *e)
 
 void followed__resume(struct followed *e)
 {
-    e->sent_end = -1;
+    follower_cursor_reset(&e->cursor, e->fetcher->serial + 1);
     go_on(e);
 }
 
@@ -481,7 +479,7 @@ static struct followed *find_or_add(struct fetcher *f, const struct partition *p
         e = mem_alloc(sizeof *e);
         *e = (struct followed){.key = {p->topic_id, p->index},
                                .fetcher = f,
-                               .sent_end = -1,
+                               .cursor.sent_end = -1,
                                .saved_start = INT64_MAX,
                                .timer.fire = delay_cb};
         (void)hmap_put(&f->partitions, partition_key_bytes(&e->key), e);

@@ -41,12 +41,10 @@ static void add_partition(struct fetch_builder *b, struct followed *e)
     p->current_leader_epoch = e->at.epoch;
     p->fetch_offset = e->state == FOLLOWED_SYNCING ? e->synced.offset : e->at.log_end;
     p->last_fetched_epoch = e->state == FOLLOWED_SYNCING ? e->synced.epoch : e->at.last_epoch;
-    if (b->is_pipelined && followed__reads_on(e)) {
+    if (!b->is_pipelined)
+        follower_cursor_reset(&e->cursor, e->fetcher->serial);
+    else if (follower_cursor_ask(&e->cursor, e->at.log_end, e->fetcher->serial))
         kp_tag_add_flag(&p->unknown_tags, KP_TAG_READ_ON, &e->fetcher->arena);
-    } else {
-        e->sent_end = b->is_pipelined ? e->at.log_end : -1;
-        e->first_serial = e->fetcher->serial;
-    }
     p->log_start_offset = e->saved_start;
     p->partition_max_bytes = e->held ? FETCH_BYTES_HELD : followed__bytes_max(e);
     if (b->with_high_watermark)
@@ -210,27 +208,23 @@ static void act_on_answer(struct followed *e, const struct kp_fetch_response_par
     followed__act(e, &action, &why);
 }
 
-// Offsets may have gaps, as in a compacted log, so the batches cannot show that an earlier answer is missing.
-// A follower that appended them behind one that it has dropped would lack records, and report them as copied.
-// So an answer in a pipeline counts only if it names this log's end. Anything but a whole append, such as a
-// refusal, makes the leader start anew. Returns whether the answer was used.
+// In a pipeline, anything but a whole append has the leader start anew. Returns whether the answer was used.
 static bool read_partition(struct fetcher *f, uint64_t serial, struct uuid topic_id,
                            const struct kp_fetch_response_partition_data *p)
 {
     struct followed *e = fetcher__find(f, topic_id, p->partition_index);
-    if (!e || !followed__is_fetched(e) || serial < e->first_serial)
+    if (!e || !followed__is_fetched(e) || follower_cursor_is_newer(&e->cursor, serial))
         return false;
     if (!fetcher__is_pipelined(f)) {
-        e->sent_end = -1;
+        follower_cursor_reset(&e->cursor, serial);
         act_on_answer(e, p);
         return true;
     }
     struct kp_span span = kp_tag_get_span(&p->unknown_tags);
-    bool applies = span.from == e->at.log_end;
-    e->sent_end = applies && p->error_code == KE_NONE ? span.to : -1;
+    bool applies = follower_cursor_take(&e->cursor, span, e->at.log_end, p->error_code != KE_NONE);
     if (applies)
         act_on_answer(e, p);
-    if (followed__is_fetched(e) && !followed__reads_on(e))
+    if (followed__is_fetched(e) && !follower_cursor_is_at(&e->cursor, e->at.log_end))
         followed__resume(e);
     return applies;
 }

@@ -4,7 +4,7 @@
 The records go to a topic with three replicas on three or five brokers. Afterwards every ISR must be whole, every acknowledged record
 in place, and the replicas' files equal.
 
-KRAFT_NEMESIS_MINUTES: how long the mixed runs take together (by default, one minute). KRAFT_SEED: repeats the draws of a run;
+KRAFT_NEMESIS_MINUTES: each mixed run takes half of this time (by default, one minute). KRAFT_SEED: repeats the draws of a run;
 what threads and the kernel do in between is not repeated. A failed run prints its seed and schedule and keeps its history.
 """
 import os
@@ -42,11 +42,14 @@ def test_each_nemesis_alone(tell):
 
 
 @pytest.mark.timeout(300 + int(MINUTES * 60))
-@pytest.mark.parametrize('kind', ['apart', 'combined'])
+@pytest.mark.parametrize('kind', ['apart', 'combined', 'distant'])
 def test_several_at_a_time(kind, tell):
     """Two threads of nemeses drawn from the seed, one that changes the voters; the seed also says whether the combined ones are a static quorum."""
     seed = trial.seed_of_run()
-    with trial.Run(kind == 'combined', seed, tell, static=kind == 'combined' and seed % 2 == 1, disk_mib=DISK_MIB, brokers=5) as run:
+    if kind == 'distant' and not (os.geteuid() == 0 and os.path.exists('/dev/net/tun')):
+        pytest.skip('a delay between the nodes needs root and /dev/net/tun')
+    with trial.Run(kind == 'combined', seed, tell, static=kind == 'combined' and seed % 2 == 1, disk_mib=DISK_MIB, brokers=5,
+                   round_trip=0.01 if kind == 'distant' else 0) as run:
         kinds = [k for k in nemeses.ALL if k is not nemeses.ChangeVoters]
         run.schedules += [trial.Schedule(run.world, run.history, kinds, run.seed + i, (0.5, 5.0), (0.2, 2.0), i) for i in range(2)]
         run.schedules.append(trial.Schedule(run.world, run.history, [nemeses.ChangeVoters], run.seed + 2, (0.2, 3.0), (0.5, 4.0), 2))

@@ -252,6 +252,7 @@ struct sim_node *cluster_add_node(struct sim_cluster *c, int roles)
     n->roles = roles;
     (void)snprintf(name, sizeof name, "%c%u", sim_host_letter(c->sim), n->index);
     n->host = world_host_new(c->sim->world, name);
+    world_host_set_zone(n->host, 1 + (n->index % PLAN_ZONES));
     n->dirs_count = roles & SIM_BROKER ? c->sim->plan->log_dirs : 1;
     MUST(n->dirs_count >= 1 && n->dirs_count <= FORMAT_DIRS_MAX);
     c->nodes[c->count++] = n;

@@ -25,6 +25,7 @@
 #define PLAN_NODE_MOVE_CONTROLLER (-5) // the active controller
 #define PLAN_TOPICS_MAX 8              // topic numbers
 #define PLAN_NAME_BYTES 24             // of a topic, with its NUL
+#define PLAN_ZONES 3                   // the nodes take turns in them
 #define PLAN_DISTANT_US 15000          // a link with such a delay leads to another zone, and has no fault
 #define PLAN_AMPLE_RATE 100000   // bytes a second: such a link carries every plan's load, and has no fault
 #define PLAN_STALL_MS 150        // a pause up to this length is a stall, in which no peer misses the node
@@ -316,7 +317,8 @@ struct plan {
     uint32_t named_ms;         // by then the metadata must name another leader; 0: it need not
     uint32_t controller_place; // enum plan_controller_place, before each round
     bool leader_returns;       // the preferred leader is elected before each round
-    uint32_t net_us_min, net_us_max, disk_us_min, disk_us_max;                                // of the world
+    uint32_t net_us_min, net_us_max, disk_us_min, disk_us_max; // of the world
+    uint32_t zone_us; // further delay between nodes in different zones, in each direction
     uint32_t election_ms, snapshot_bytes, snapshot_ms, segment_bytes, metadata_segment_bytes; // 0: default
     uint32_t session_ms, heartbeat_ms;                                                        // 0: default
     uint32_t transaction_version;                                                             // feature level

@@ -6,6 +6,7 @@
 
 #define FORGETTING_STEPS 2400ULL // messages and syncs in a row, for the tasks of load/neighbours.c
 
+#define ZONES_PERCENT 40
 #define KEEPS_PROMISES_PERCENT 75
 
 static bool wants(const struct plan_filter *f, enum plan_feature feature)
@@ -426,10 +427,24 @@ static void make(struct plan *p, uint64_t seed, const struct plan_filter *f)
         take_back_what_breaks_promises(p);
 }
 
+// The plans that bound a pause or a latency have the zones of one region, whose round trip is at most 2 ms.
+static void draw_zones(struct plan *p)
+{
+    struct plan_random r = plan_random_make(p->seed, "zones");
+    if (!plan_chance(&r, ZONES_PERCENT))
+        return;
+    p->zone_us = (uint32_t)plan_scaled(&r, 250, p->latency_ms || p->pause_ms ? 1000 : PLAN_DISTANT_US);
+    if (p->segment_bytes > 0 && p->segment_bytes < p->net_us_max + p->zone_us) // as in draw_sizes
+        p->segment_bytes = p->net_us_max + p->zone_us;
+    if (p->forgets)
+        p->settle_ms += FORGETTING_STEPS * p->zone_us / 1000;
+}
+
 void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
 {
     struct plan_filter own = f ? *f : (struct plan_filter){0};
     if (own.draws_features)
         own.features = plan_draw_features(seed);
     make(p, seed, &own);
+    draw_zones(p);
 }

@@ -85,6 +85,7 @@ static const struct setting settings[] = {
     WIDE("calm-ms", calm_ms, 0, 3600 * 1000),
     NUMBER("net-us-min", net_us_min, 1, 10000000),
     NUMBER("net-us-max", net_us_max, 1, 10000000),
+    NUMBER("zone-us", zone_us, 0, 10000000),
     NUMBER("disk-us-min", disk_us_min, 1, 10000000),
     NUMBER("disk-us-max", disk_us_max, 1, 10000000),
     NUMBER("election-ms", election_ms, 0, 60000),

@@ -58,7 +58,7 @@ static bool was_told_too_early(struct run *r, const struct sim_note *n)
     const struct plan *p = r->sim.plan;
     return n->kind == NOTE_TOLD && n->told->api == KP_API_METADATA && n->client == 0 &&
            p->clients[0].library == PLAN_LIBRARY_RDKAFKA && r->pauses->died != 0 &&
-           world_now(r->sim.world) <= r->pauses->died + 2 * (mono_us)p->net_us_max;
+           world_now(r->sim.world) <= r->pauses->died + 2 * ((mono_us)p->net_us_max + p->zone_us);
 }
 
 static void note_known_brokers(struct run_pauses *p, const struct sim_note *n)

@@ -188,6 +188,7 @@ static void shrink_settings(struct shrinker *s)
     try_setting(s, offsetof(struct plan, snapshot_ms), 0);
     try_setting(s, offsetof(struct plan, segment_bytes), 0);
     try_setting(s, offsetof(struct plan, metadata_segment_bytes), 0);
+    try_setting(s, offsetof(struct plan, zone_us), 0);
     try_setting(s, offsetof(struct plan, net_us_min), small.net_us_min);
     try_setting(s, offsetof(struct plan, net_us_max), small.net_us_max);
     try_setting(s, offsetof(struct plan, disk_us_min), small.disk_us_min);

@@ -224,7 +224,7 @@ static void begin(struct run *r)
 {
     struct sim *s = &r->sim;
     const struct plan *p = s->plan;
-    struct world_times times = {p->net_us_min, p->net_us_max, p->disk_us_min, p->disk_us_max, 20};
+    struct world_times times = {p->net_us_min, p->net_us_max, p->disk_us_min, p->disk_us_max, 20, p->zone_us};
     s->world = world_new(p->seed);
     world_set_times(s->world, &times);
     if (p->latency_ms) {

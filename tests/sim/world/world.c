@@ -586,7 +586,7 @@ struct world *world_new(uint64_t seed)
     MUST(!mem_is_hooked()); // one world at a time
     w->rng = seed;
     w->now = 1000000;
-    w->times = (struct world_times){100, 1000, 100, 2000, 20};
+    w->times = (struct world_times){100, 1000, 100, 2000, 20, 0};
     world_heap_init(w);
     return w;
 }

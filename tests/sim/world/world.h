@@ -20,6 +20,7 @@ struct world_times {
     uint32_t net_us_min, net_us_max;   // delay of bytes on a connection
     uint32_t disk_us_min, disk_us_max; // duration of a job on a pool
     uint32_t post_us_max;              // delay of a posted task
+    uint32_t zone_us;                  // further delay of bytes between two zones
 };
 
 struct world *world_new(uint64_t seed); // takes over the memory hooks until world_free
@@ -45,8 +46,9 @@ void world_at(struct world *w, mono_us at, void (*fn)(void *data), void *data);
 // ---- hosts and nodes
 // ----------------------------------------------------------------------------------------
 struct world_host *world_host_new(struct world *w, const char *name); // `name` is what others dial
-const char *world_host_name(const struct world_host *h);              // anywhere
-unsigned world_host_number(const struct world_host *h);               // in order of making, from 0; anywhere
+void world_host_set_zone(struct world_host *h, unsigned zone); // from 1; a host without one is near to all
+const char *world_host_name(const struct world_host *h);       // anywhere
+unsigned world_host_number(const struct world_host *h);        // in order of making, from 0; anywhere
 struct vfs_faulty *world_host_disk(struct world_host *h);
 struct vfs *world_host_fs(struct world_host *h);    // for the node's code: its memory is not the node's
 struct node *world_boot(struct world_host *h);      // starts a process; the host must be down

@@ -131,10 +131,17 @@ void world_host_set_link_rates(struct world_host *h, uint32_t in, uint32_t out)
     h->out.rate = out;
 }
 
+void world_host_set_zone(struct world_host *h, unsigned zone)
+{
+    h->zone = zone;
+}
+
 mono_us world_net_delay(struct world *w, const struct world_host *from, const struct world_host *to)
 {
     const struct world_link *l = world_link(w, from, to);
     mono_us us = world_between(w, w->times.net_us_min, w->times.net_us_max);
+    if (from->zone != 0 && to->zone != 0 && from->zone != to->zone)
+        us += w->times.zone_us;
     if (l->us_max)
         us += world_between(w, l->us_min, l->us_max);
     for (unsigned i = 0; l->loss && i < LOSS_WAITS_MAX && world_between(w, 1, 1000000) <= l->loss; i++)

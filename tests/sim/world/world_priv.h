@@ -175,6 +175,7 @@ struct world_host {
     struct world *w;
     char name[64];
     unsigned number;
+    unsigned zone; // 0 none
     struct vfs_faulty *disk;
     struct world_disk_fs fs;
     struct node *node; // running; NULL: down

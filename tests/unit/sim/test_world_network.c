@@ -141,7 +141,7 @@ static void a_reset_ends_both_sides_and_loses_what_is_under_way(void **state)
         struct pair p;
         pair_init(&p, seed);
         pair_connect(&p);
-        struct world_times t = {0, 3000, 0, 0, 0};
+        struct world_times t = {0, 3000, 0, 0, 0, 0};
         world_set_times(p.w, &t);
         side_say(&p.a, "x");
         world_reset_links(p.w, p.a.host, p.b.host);

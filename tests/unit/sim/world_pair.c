@@ -147,7 +147,7 @@ void pair_init(struct pair *p, uint64_t seed)
 {
     memset(p, 0, sizeof *p);
     p->w = world_new(seed);
-    struct world_times t = {1000, 1000, 1000, 1000, 20};
+    struct world_times t = {1000, 1000, 1000, 1000, 20, 0};
     world_set_times(p->w, &t);
     struct side *sides[2] = {&p->a, &p->b};
     const char *names[2] = {"a", "b"};

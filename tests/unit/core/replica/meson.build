@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 groups = [
+  'fetch_pipeline',
   'fetcher_load',
   'follower',
   'follower_purge',

@@ -7,6 +7,8 @@ struct bound bound;
 const struct bound bounds[] = {
     {"one-record", "one record and no storage fault", .brokers = 3, .records = 1, .deposed_leaders = 3},
     {"two-records", "two records and no storage fault", .brokers = 3, .records = 2, .deposed_leaders = 3},
+    {"pipeline", "two records, and a follower with several fetches in flight", .brokers = 3, .records = 2,
+     .deposed_leaders = 1, .pipelined = true, .steps = 14},
     {"power-cut", "one record and one power cut", .brokers = 3, .records = 1, .deposed_leaders = 1,
      .power_cuts = 1},
     {"two-records-cut", "two records and one power cut", .brokers = 3, .records = 2, .deposed_leaders = 1,

@@ -23,6 +23,7 @@ struct bound {
     int steps;           // the longest way that is searched; 0: until no new state is left
     bool synced;         // the topic syncs each append
     bool planned;        // nothing fails, brokers stop in order, and producers use acks=1
+    bool pipelined;      // a follower may have several fetches and responses on their way
     bool without_elr;    // the cluster lacks the feature
     bool late_flushes;   // a power cut can undo a truncation
     bool stale_answers;  // the controller keeps what an earlier process has said about its log

@@ -48,6 +48,18 @@ static bool replicas_disagree(const struct state *s)
     return false;
 }
 
+static bool record_has_two_offsets(const struct state *s)
+{
+    unsigned at_first = 0, at_second = 0;
+    FOR_EACH_BROKER (id) {
+        struct log_copy log = s->replicas[id].log;
+        at_first |= log_copy_records(log_copy_prefix(log, 1));
+        at_second |= log.end > 1 ? 1u << log.records[1] : 0;
+    }
+    return (at_first & at_second) != 0;
+}
+_Static_assert(RECORDS_MAX == 2, "record_has_two_offsets looks at two offsets");
+
 // ---- a partition gets a leader ----------------------------------------------------------------------------
 static bool can_change_metadata(const struct state *s, struct request r)
 {
@@ -112,6 +124,8 @@ const char *properties_violation(const struct state *s)
         return "The leader tells readers that the log ends before a committed record.";
     if (replicas_disagree(s))
         return "A replica has other records than the committed ones below its high watermark.";
+    if (record_has_two_offsets(s))
+        return "A follower has appended a record without the one before it.";
     if (stays_leaderless(s))
         return "The partition stays without a leader, although a running replica has every committed record.";
     return NULL;

@@ -2,9 +2,12 @@
 // Loads a replica into a struct partition_state, lets the decider act, and stores the result.
 #include "tests/unit/core/search/real_replica.h"
 
+#include <string.h>
+
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/replica/divergence.h"
+#include "core/replica/fetch_pipeline.h"
 #include "core/replica/truncation.h"
 #include "core/replica/partition_state.h"
 
@@ -108,6 +111,7 @@ static void store_leader(struct state *s, struct partition_state *p)
                              .isr = set_of_list(p->isr, p->isr_count),
                              .proposed = proposed_isr(p),
                              .restarted = p->isr_change == ISR_SETTLED ? 0 : l->restarted,
+                             .pipeline = l->pipeline,
                              .elr = l->elr,
                              .fenced = l->fenced,
                              .successor = l->successor,
@@ -143,7 +147,8 @@ void leader_apply_metadata(struct state *s, broker_id id)
     load(s, id, &p);
     if (m->min_isr > p.min_isr)
         (void)partition_state_set_min_isr(&p, m->min_isr, LATER_MS);
-    (void)partition_state_apply(&p, &assignment, LATER_MS);
+    if (partition_state_apply(&p, &assignment, LATER_MS) == PARTITION_CHANGE_LEADER)
+        r->leadership.pipeline = (struct pipeline){0};
     (void)partition_state_set_min_isr(&p, m->min_isr, LATER_MS);
     r->epoch = s->epoch;
     r->leadership.is_current = true;
@@ -262,14 +267,26 @@ static struct epoch_end end_of_epoch(const struct state *s, struct log_copy log,
                               .offset = end};
 }
 
-static void truncate_follower(struct state *s, broker_id id, leader_epoch last_epoch,
-                              struct epoch_end leaders)
+static leader_epoch last_epoch_of(const struct state *s, struct log_copy log)
+{
+    return log.end > 0 ? s->record_epochs[log.records[log.end - 1]] : -1;
+}
+
+static bool diverges(const struct state *s, struct log_copy log, broker_id leader)
+{
+    leader_epoch last_epoch = last_epoch_of(s, log);
+    return log.end > 0 && divergence_exists((struct epoch_end){last_epoch, log.end},
+                                            end_of_epoch(s, s->replicas[leader].log, last_epoch));
+}
+
+static void truncate_follower(struct state *s, broker_id id, broker_id leader)
 {
     struct replica *r = &s->replicas[id];
     struct follower_position at = {.epoch = r->epoch,
-                                   .last_epoch = last_epoch,
+                                   .last_epoch = last_epoch_of(s, r->log),
                                    .log_end = r->log.end,
                                    .high_watermark = r->high_watermark};
+    struct epoch_end leaders = end_of_epoch(s, s->replicas[leader].log, at.last_epoch);
     struct follower_response response = {
         .diverging_epoch = leaders.epoch, .diverging_end = leaders.offset, .purged_below = -1};
     struct follower_action action = follower_on_fetch(&at, &response, NULL);
@@ -284,6 +301,21 @@ static void truncate_follower(struct state *s, broker_id id, leader_epoch last_e
         r->synced_end = (uint8_t)end;
 }
 
+// Returns where the leader reads for that follower.
+static int count_fetch(struct state *s, broker_id id, broker_id leader, int position,
+                       struct fetch_cursor cursor)
+{
+    struct partition_state p;
+    load(s, leader, &p);
+    fetch_cursor_seek(&cursor, &p, position);
+    (void)partition_state_fetched(&p, id, BROKER_EPOCH, position, cursor.offset, 0, NOW_MS);
+    // The controller would refuse an outdated proposal, and meanwhile that would only delay commits.
+    if (s->replicas[leader].leadership.is_current && partition_state_may_expand(&p, id))
+        partition_state_propose_expand(&p, id);
+    store_leader(s, &p);
+    return (int)cursor.offset;
+}
+
 enum fetch_result follower_fetch(struct state *s, broker_id id, broker_id leader)
 {
     struct replica *r = &s->replicas[id];
@@ -291,32 +323,120 @@ enum fetch_result follower_fetch(struct state *s, broker_id id, broker_id leader
     r->followed = set_of(leader);
     if (bound.synced)
         r->synced_end = r->log.end;
-    if (r->log.end > 0) {
-        leader_epoch last_epoch = s->record_epochs[r->log.records[r->log.end - 1]];
-        struct epoch_end leaders = end_of_epoch(s, s->replicas[leader].log, last_epoch);
-        if (divergence_exists((struct epoch_end){last_epoch, r->log.end}, leaders)) {
-            truncate_follower(s, id, last_epoch, leaders);
-            return FETCH_TRUNCATED;
-        }
+    if (diverges(s, r->log, leader)) {
+        truncate_follower(s, id, leader);
+        return FETCH_TRUNCATED;
     }
-    struct partition_state p;
-    load(s, leader, &p);
-    (void)partition_state_fetched(&p, id, BROKER_EPOCH, r->log.end, r->log.end, 0, NOW_MS);
-    // The controller would refuse an outdated proposal, and meanwhile that would only delay commits.
-    if (s->replicas[leader].leadership.is_current && partition_state_may_expand(&p, id))
-        partition_state_propose_expand(&p, id);
-    store_leader(s, &p);
+    (void)count_fetch(s, id, leader, r->log.end, FETCH_CURSOR_NONE);
     return FETCH_COUNTED;
 }
 
-void follower_take_response(struct state *s, broker_id id, broker_id leader, int end)
+static void append_response(struct state *s, broker_id id, broker_id leader, struct response response)
 {
     struct replica *r = &s->replicas[id];
     struct partition_state p;
     load(s, id, &p);
-    for (; r->log.end < end; r->log.end++)
-        r->log.records[r->log.end] = s->replicas[leader].log.records[r->log.end];
-    (void)partition_state_learned(&p, end, s->replicas[leader].high_watermark, false);
+    for (int offset = response.from; offset < response.to && r->log.end < RECORDS_MAX; offset++)
+        r->log.records[r->log.end++] = s->replicas[leader].log.records[offset];
+    (void)partition_state_learned(&p, r->log.end, response.high_watermark, false);
     r->high_watermark = (uint8_t)p.high_watermark;
     partition_state_fini(&p);
+}
+
+void follower_take_response(struct state *s, broker_id id, broker_id leader, int end)
+{
+    append_response(s, id, leader,
+                    (struct response){.from = s->replicas[id].log.end,
+                                      .to = (uint8_t)end,
+                                      .high_watermark = s->replicas[leader].high_watermark});
+}
+
+// ---- a pipeline -------------------------------------------------------------------------------------------
+// Only the order of serials matters, so every message is either outdated or has this one.
+#define SERIAL 1
+
+static void start_anew(struct pipeline *p)
+{
+    p->sent_end = -1;
+    p->newest.is_outdated = p->has_position;
+    for (int i = 0; i < p->fetches_count; i++)
+        p->fetches[i].is_outdated = true;
+    for (int i = 0; i < p->responses_count; i++)
+        p->responses[i].is_outdated = true;
+}
+
+void follower_begin_pipeline(struct state *s, broker_id id, broker_id leader)
+{
+    s->replicas[id].epoch = s->replicas[leader].epoch;
+    s->replicas[leader].leadership.pipeline = (struct pipeline){.follower = set_of(id), .sent_end = -1};
+    follower_send_fetch(s, id, leader);
+}
+
+void follower_send_fetch(struct state *s, broker_id id, broker_id leader)
+{
+    struct pipeline *p = &s->replicas[leader].leadership.pipeline;
+    struct follower_cursor cursor = {p->sent_end, SERIAL};
+    struct log_copy log = s->replicas[id].log;
+    p->fetches[p->fetches_count++] =
+        (struct fetch){log, follower_cursor_ask(&cursor, log.end, SERIAL), false};
+    p->sent_end = (int8_t)cursor.sent_end;
+}
+
+// Every read of the partition counts the position again, as in partition_read.c.
+static void read_for_pipeline(struct state *s, broker_id leader)
+{
+    struct pipeline *p = &s->replicas[leader].leadership.pipeline;
+    if (!diverges(s, p->newest.log, leader))
+        p->cursor = (int8_t)count_fetch(s, set_only(p->follower), leader, p->newest.log.end,
+                                        (struct fetch_cursor){.offset = p->cursor});
+}
+
+void leader_take_fetch(struct state *s, broker_id leader)
+{
+    struct pipeline *p = &s->replicas[leader].leadership.pipeline;
+    if (!p->fetches[0].reads_on)
+        p->cursor = -1;
+    p->has_position = true;
+    p->newest = (struct fetch){.log = p->fetches[0].log, .is_outdated = p->fetches[0].is_outdated};
+    memmove(p->fetches, p->fetches + 1, --p->fetches_count * sizeof *p->fetches);
+    p->fetches[p->fetches_count] = (struct fetch){0};
+    read_for_pipeline(s, leader);
+}
+
+void leader_send_response(struct state *s, broker_id leader, int records_max)
+{
+    struct replica *r = &s->replicas[leader];
+    struct pipeline *p = &r->leadership.pipeline;
+    struct response response = {.diverges = true, .is_outdated = p->newest.is_outdated};
+    response.from = response.to = p->newest.log.end;
+    if (!diverges(s, p->newest.log, leader)) {
+        read_for_pipeline(s, leader);
+        response.diverges = false;
+        response.from = (uint8_t)p->cursor;
+        response.to = (uint8_t)(p->cursor + records_max < r->log.end ? p->cursor + records_max : r->log.end);
+        response.high_watermark = r->high_watermark;
+        p->cursor = (int8_t)response.to;
+    }
+    p->responses[p->responses_count++] = response;
+}
+
+void follower_read_response(struct state *s, broker_id id, broker_id leader, enum response_fate fate)
+{
+    struct pipeline *p = &s->replicas[leader].leadership.pipeline;
+    struct response response = p->responses[0];
+    memmove(p->responses, p->responses + 1, --p->responses_count * sizeof *p->responses);
+    p->responses[p->responses_count] = (struct response){0};
+    struct follower_cursor cursor = {p->sent_end, SERIAL};
+    if (fate == RESPONSE_IS_DROPPED || follower_cursor_is_newer(&cursor, response.is_outdated ? 0 : SERIAL))
+        return;
+    const struct log_copy *log = &s->replicas[id].log;
+    bool applies =
+        follower_cursor_take(&cursor, (struct kp_span){response.from, response.to}, log->end, false);
+    if (applies && response.diverges)
+        truncate_follower(s, id, leader);
+    else if (applies)
+        append_response(s, id, leader, response);
+    p->sent_end = (int8_t)cursor.sent_end;
+    if (!follower_cursor_is_at(&cursor, log->end))
+        start_anew(p);
 }

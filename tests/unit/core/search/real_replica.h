@@ -37,4 +37,17 @@ enum fetch_result follower_fetch(struct state *s, broker_id id, broker_id leader
 // The response to a counted fetch brings the leader's high watermark, and its records below `end`.
 void follower_take_response(struct state *s, broker_id id, broker_id leader, int end);
 
+// The steps of a pipeline. Each puts a message on its way, or takes the oldest one.
+void follower_begin_pipeline(struct state *s, broker_id id, broker_id leader);
+void follower_send_fetch(struct state *s, broker_id id, broker_id leader);
+void leader_take_fetch(struct state *s, broker_id leader);
+void leader_send_response(struct state *s, broker_id leader, int records_max);
+
+enum response_fate {
+    RESPONSE_IS_USED,   // if it applies
+    RESPONSE_IS_DROPPED // without a new start, which the server would ask for; the next answer must show it
+};
+
+void follower_read_response(struct state *s, broker_id id, broker_id leader, enum response_fate fate);
+
 #endif

@@ -55,9 +55,13 @@ static void reduce_followed(struct replica *r)
 static unsigned surviving_records(const struct state *s)
 {
     unsigned records = 0;
-    FOR_EACH_BROKER (id)
+    FOR_EACH_BROKER (id) {
+        const struct pipeline *p = &s->replicas[id].leadership.pipeline;
         records |= log_copy_records(s->replicas[id].log) | log_copy_records(s->replicas[id].untruncated) |
-                   log_copy_records(s->metadata.notes[id].answer.log);
+                   log_copy_records(s->metadata.notes[id].answer.log) | log_copy_records(p->newest.log);
+        for (int i = 0; i < p->fetches_count; i++)
+            records |= log_copy_records(p->fetches[i].log);
+    }
     return records;
 }
 
@@ -161,6 +165,7 @@ static void renumber_leadership(const struct leadership *from, const struct numb
     to->elr = n->sets[from->elr];
     to->fenced = n->sets[from->fenced];
     to->successor = n->sets[from->successor];
+    to->pipeline.follower = n->sets[from->pipeline.follower];
     FOR_EACH_BROKER (id)
         to->follower_ends[n->new_ids[id]] = from->follower_ends[id];
 }

@@ -14,6 +14,7 @@
 
 #define BROKERS_MAX 4
 #define RECORDS_MAX 2
+#define IN_FLIGHT_MAX 2 // fetches of a pipeline, and its responses
 #define NOBODY (-1)
 #define END_UNKNOWN UINT8_MAX // the former end of a log that is lost altogether
 
@@ -63,6 +64,30 @@ struct metadata {
     bool took_over;       // the leader has not heard yet of the hand-over to it
 };
 
+struct fetch {
+    struct log_copy log; // of the follower when it was sent
+    bool reads_on;
+    bool is_outdated; // the follower has started anew since
+};
+
+struct response {
+    uint8_t from, to, high_watermark;
+    bool diverges;
+    bool is_outdated; // as was the newest fetch that the leader had taken in
+};
+
+// The connection of a distant follower. Its messages are in the order in which they were sent.
+struct pipeline {
+    broker_set follower;
+    struct fetch fetches[IN_FLIGHT_MAX];
+    struct response responses[IN_FLIGHT_MAX];
+    uint8_t fetches_count, responses_count;
+    bool has_position;   // the leader has taken in a fetch
+    struct fetch newest; // of those
+    int8_t cursor;       // the leader's struct fetch_cursor
+    int8_t sent_end;     // the follower's struct follower_cursor
+};
+
 // A leader's struct partition_state.
 struct leadership {
     bool leads;
@@ -75,6 +100,7 @@ struct leadership {
     broker_set proposed;  // the ISR of the proposal under way; empty if there is none
     broker_set restarted; // those that the proposal adds under the broker epoch of an earlier process
     uint8_t follower_ends[BROKERS_MAX]; // 0 also if unknown
+    struct pipeline pipeline;           // only in pipelined bounds
 
     // Only in planned bounds.
     broker_set elr, fenced, successor; // as in the metadata that it has applied

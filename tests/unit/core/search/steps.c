@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The steps of the controller and of the operator, and those of a broker that concern the metadata.
 //
-// No message is in flight between two steps. A delay is a step that is not taken yet, so a broker may act on
-// old metadata, and a proposal may arrive, any number of steps later.
+// Except in steps_pipeline.c, no message is in flight between two steps. A delay is a step that is not taken
+// yet, so a broker may act on old metadata, and a proposal may arrive, any number of steps later.
 #include "tests/unit/core/search/steps.h"
 
 #include "tests/unit/core/search/decisions.h"

@@ -55,6 +55,7 @@ static void restart(const struct taker *t, struct state s, broker_id id)
 {
     struct replica *r = &s.replicas[id];
     r->leadership = (struct leadership){0};
+    steps__end_pipelines_of(&s, id);
     if (!r->must_report_loss)
         r->former_end = 0;
     for (int checkpoint = r->high_watermark; checkpoint >= 0; checkpoint--) {

@@ -5,6 +5,10 @@
 
 static void fetch(const struct taker *t, struct state s, broker_id id, broker_id leader)
 {
+    if (bound.pipelined)
+        steps__begin_pipeline(t, s, id, leader);
+    if (set_has(s.replicas[leader].leadership.pipeline.follower, id)) // it gets a new connection
+        steps__end_pipelines_of(&s, id);
     if (follower_fetch(&s, id, leader) == FETCH_TRUNCATED) {
         steps__offer(t, &s, "Broker %d fetches from %d and truncates its log.", id, leader);
         return;
@@ -66,6 +70,7 @@ void steps__lead(const struct taker *t, const struct state *s, broker_id id)
         send_proposal(t, s, id, false);
         send_proposal(t, s, id, true);
     }
+    steps__run_pipeline(t, s, id);
     FOR_EACH_BROKER (other) {
         const struct replica *follower = &s->replicas[other];
         if (set_has(l->replicas, other) && !follower->leadership.leads && follower->epoch <= r->epoch)

@@ -25,6 +25,11 @@ void steps__lead(const struct taker *t, const struct state *s, broker_id id);
 void steps__fail(const struct taker *t, const struct state *s, broker_id id);
 void steps__act_as_planned(const struct taker *t, const struct state *s, broker_id id);
 
+// Only in pipelined bounds, except the last.
+void steps__begin_pipeline(const struct taker *t, struct state s, broker_id id, broker_id leader);
+void steps__run_pipeline(const struct taker *t, const struct state *s, broker_id leader);
+void steps__end_pipelines_of(struct state *s, broker_id follower);
+
 // Whether a record is or can still be acknowledged without being committed. A planned bound ends where none
 // is, since the other bounds cover committed records.
 bool steps__acks_are_at_stake(const struct state *s);

@@ -33,6 +33,7 @@ groups = [
   'broker_write_behind',
   'catch_up',
   'dead_letters',
+  'distant_followers',
   'failover',
   'fetch_session',
   'follower_backlog',

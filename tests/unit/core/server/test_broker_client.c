@@ -221,7 +221,7 @@ static int setup(void **state)
 {
     memset(&f, 0, sizeof f);
     f.world = world_new(1);
-    world_set_times(f.world, &(struct world_times){1000, 1000, 1000, 1000, 20});
+    world_set_times(f.world, &(struct world_times){1000, 1000, 1000, 1000, 20, 0});
     f.caller = world_host_new(f.world, "caller");
     f.broker = world_host_new(f.world, "broker");
     assert_true(world_call(world_boot(f.caller), start_caller, NULL));
