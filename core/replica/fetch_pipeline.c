@@ -8,6 +8,7 @@
 #define INTERVAL_US_MIN 250 // between answers: a distant follower gets no more of them than a near one
 #define BURST 4             // answers that may go at once; they make up for a timer that counts milliseconds
 #define SAMPLES_MIN 3       // one alone may be a hiccup of either node
+#define BUSY_US 5000000     // after records. An idle follower's fetches would only take the leader's memory
 #define PERIOD_US 2000000
 #define HELD_US_MAX 1000000 // over a longer wait, the two clocks may drift by more than a near round trip
 #define IDLE_LINK_BYTES (16 << 10)
@@ -67,14 +68,16 @@ void pipeline_follower_answered(struct pipeline_follower *p, const struct kp_pip
     if (r->held_us <= HELD_US_MAX)
         sample_round_trip(p, r, now);
     bool is_late = pipeline_transit_us(r, now) > (2 * p->round_trip) + LATE_US;
-    if (bytes > 0)
-        resize_window(p, r, (int64_t)bytes, is_late || dropped_bytes > bytes / 2);
+    if (bytes == 0)
+        return;
+    p->busy_until = now + BUSY_US;
+    resize_window(p, r, (int64_t)bytes, is_late || dropped_bytes > bytes / 2);
 }
 
 struct kp_pipeline_request pipeline_follower_request(const struct pipeline_follower *p, mono_us now)
 {
     struct kp_pipeline_request r = {.sent_at = now, .read_bytes = p->read_bytes, .depth = 1};
-    if (p->samples < SAMPLES_MIN || p->round_trip < DISTANT_US)
+    if (p->samples < SAMPLES_MIN || p->round_trip < DISTANT_US || now >= p->busy_until)
         return r;
     mono_us interval = (p->round_trip / (PIPELINE_DEPTH_MAX - BURST)) + 1;
     interval = interval > INTERVAL_US_MIN ? interval : INTERVAL_US_MIN;

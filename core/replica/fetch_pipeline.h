@@ -15,8 +15,8 @@
 // - A response names the offset that it answers. The follower acts on it only if its log ends there. After
 //   anything but a whole append it asks for a new start, and ignores what the leader sent before it heard so.
 // - The *depth* is the number of fetches that may wait. It follows the round trip, and is one for a near
-//   follower, which then fetches as in Kafka. The leader spreads its answers, so that a burst of appends does
-//   not use up the fetches and leave none for the rest of the round trip.
+//   or idle follower, which then fetches as in Kafka. The leader spreads its answers, so that a burst of
+//   appends does not use up the fetches and leave none for the rest of the round trip.
 // - The *window* limits the bytes that are on their way. It shrinks when they queue up on a narrow link.
 #ifndef KRAFT_REPLICA_FETCH_PIPELINE_H
 #define KRAFT_REPLICA_FETCH_PIPELINE_H
@@ -37,6 +37,7 @@ struct pipeline_follower {
     unsigned samples;     // of the round trip; saturates
     int64_t window_bytes; // beyond the least window
     int64_t read_bytes;   // `sent_bytes` of the last response
+    mono_us busy_until;   // it has lately had records
     struct {
         mono_us began;      // with its first sample
         mono_us least;      // of its samples

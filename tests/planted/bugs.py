@@ -26,6 +26,7 @@ BROKER_REPORTS = 'tests/unit/core/server/test_server broker_reports'
 BROKER_FILES = 'tests/unit/core/server/test_server broker_files'
 DEMOTION = 'tests/unit/core/controller/test_controller demotion'
 FETCH_SESSION = 'tests/unit/core/server/test_server fetch_session'
+FETCH_PIPELINE = 'tests/unit/core/replica/test_replica fetch_pipeline'
 DISTANT_FOLLOWERS = 'tests/unit/core/server/test_server distant_followers'
 BESIDE_DEMOTED = 'tests/unit/core/controller/test_controller beside_demoted'
 RAFT_MODEL = 'tests/unit/raft/raft_model --seeds 30'
@@ -168,10 +169,9 @@ BUGS = [
     Bug('sent-records-count-as-copied', STATE, 'o->log_end = offset;', 'o->log_end = sent_end;', SEARCH.format('pipeline')),
     Bug('follower-appends-behind-a-missing-answer', PIPELINE, 'span.from == log_end', 'span.from >= log_end', SEARCH.format('pipeline')),
     Bug('follower-reads-on-after-a-truncation', PIPELINE, 'if (follower_cursor_is_at(c, log_end))', 'if (c->first_serial > 0)',
-        DISTANT_FOLLOWERS),
-    Bug('leader-reads-on-after-a-truncation', PIPELINE, '|| c->cuts != s->cuts', '', 'tests/unit/core/replica/test_replica fetch_pipeline'),
-    Bug('follower-reports-before-its-sync', 'core/server/replication/fetcher_session.c',
-        'e->state == FOLLOWED_SYNCING ? e->synced.offset : e->at.log_end', 'e->at.log_end', DISTANT_FOLLOWERS),
+        FETCH_PIPELINE),
+    Bug('leader-reads-on-after-a-truncation', PIPELINE, '|| c->cuts != s->cuts', '', FETCH_PIPELINE),
+    Bug('follower-reports-before-its-sync', 'core/server/replication/fetcher_partition.c', 'if (!syncs)', 'if (is_ready)', DISTANT_FOLLOWERS),
     Bug('distant-follower-never-catches-up', STATE, 'if (!measure_is_on_its_way(o))', 'if (!measure_is_on_its_way(o) || now > 0)',
         DISTANT_FOLLOWERS),
     Bug('diverging-epoch-not-compared', 'core/replica/divergence.c', 'own.epoch < fetched.epoch ||', '', REPLICAS),

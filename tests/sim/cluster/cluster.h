@@ -116,6 +116,7 @@ struct sim_node *sim_cluster_active(struct sim_cluster *c);   // serving control
 void sim_node_held(struct sim_node *n, struct sim_held *out); // frees what the node keeps for reuse
 unsigned sim_node_segments(const struct sim_node *n);         // of a running broker's logs and remote cache
 bool sim_node_has_tails(const struct sim_node *n);            // log tails in memory
+bool sim_node_serves_pipelines(const struct sim_node *n);     // to distant followers
 unsigned sim_node_dirs_offline(struct sim_node *n); // directories that a running broker has given up
 // What a running broker should have done by itself this long ago, and has not; NULL: nothing. `earlier` is
 // the metadata that was committed then.

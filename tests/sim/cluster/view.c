@@ -7,6 +7,7 @@
 #include "core/server/broker/fetch_session.h"
 #include "core/server/tier/cache/remote_cache_priv.h"
 #include "core/server/replicas/replica_internal.h"
+#include "core/server/request/request_conn.h"
 #include "raft/quorum_impl.h"
 #include "storage/log/log_impl.h"
 #include "tests/sim/cluster/cluster_priv.h"
@@ -204,6 +205,19 @@ bool sim_node_has_tails(const struct sim_node *n)
     for (unsigned i = 0; n->server && n->server->broker_ready && i < THREAD_SLOTS; i++)
         if (atomic_load(&n->server->broker.env.tails.of[i].value) != 0)
             return true;
+    return false;
+}
+
+bool sim_node_serves_pipelines(const struct sim_node *n)
+{
+    for (unsigned i = 0; n->server && n->server->broker_ready && i < n->server->broker.loops_count; i++) {
+        LIST_FOR_EACH(link, &n->server->broker.loops[i].requests.clients.connected)
+        {
+            const struct request_conn *c = LIST_ENTRY(link, struct request_conn, usage.link);
+            if (c->first != NULL && c->first->shares_wait)
+                return true;
+        }
+    }
     return false;
 }
 

@@ -24,6 +24,7 @@
 #define SAME_TIME_MAX 2000000               // events at one time: something turns in circles
 #define IDLE_RUNS 4                         // one of so many
 #define REST_MS 300                         // until connections are closed and what was under way is over
+#define PIPELINES_END_MS 10000              // twice the time for which an idle follower keeps one
 #define TAILS_GO_MS (2 * LOG_TAIL_SWEEP_MS) // the second sweep after a log's last append drops its tail
 #define STORE_LOOK_MS 1000                  // between two listings of the store
 #define HEALTHY_MS 130000                   // beyond OUTAGE_MEMORY_US and STORE_FAILING_MS
@@ -394,6 +395,8 @@ static void note_rest(struct run *r, struct sim_node *n)
     struct sim_held held;
     run_to(r, run_now_ms(r) + REST_MS);
     for (unsigned ms = 0; ms < TAILS_GO_MS && sim_node_has_tails(n); ms += REST_MS)
+        run_to(r, run_now_ms(r) + REST_MS);
+    for (unsigned ms = 0; ms < PIPELINES_END_MS && sim_node_serves_pipelines(n); ms += REST_MS)
         run_to(r, run_now_ms(r) + REST_MS);
     settle(r, r->sim.plan->settle_ms, nodes_are_well);
     sim_node_held(n, &held);

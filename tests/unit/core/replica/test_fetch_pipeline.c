@@ -31,10 +31,10 @@ static void receive(mono_us held_us, mono_us transit_us, size_t bytes, int64_t u
     pipeline_follower_answered(&follower, &r, bytes, 0, now);
 }
 
-static void idle_for(int seconds, mono_us round_trip_us)
+static void trickle_for(int seconds, mono_us round_trip_us)
 {
     for (int i = 0; i < 2 * seconds; i++)
-        receive(SECOND_US / 2, round_trip_us, 0, 0);
+        receive(SECOND_US / 2, round_trip_us, 100, 100);
 }
 
 static struct kp_pipeline_request request(void)
@@ -44,22 +44,22 @@ static struct kp_pipeline_request request(void)
 
 static void a_near_follower_sends_one_fetch_at_a_time_however_long_they_are_held(void **unused)
 {
-    idle_for(10, 200);
+    trickle_for(10, 200);
     assert_int_equal(request().depth, 1);
 }
 
 static void one_slow_response_begins_no_pipeline(void **unused)
 {
-    receive(0, 20000, 0, 0);
+    receive(0, 20000, 100, 100);
     assert_int_equal(request().depth, 1);
-    idle_for(1, 200);
+    trickle_for(1, 200);
     assert_int_equal(request().depth, 1);
 }
 
 static void the_fetches_cover_any_round_trip(void **unused)
 {
     for (mono_us round_trip = 600; round_trip < SECOND_US; round_trip *= 2) {
-        idle_for(5, round_trip);
+        trickle_for(5, round_trip);
         assert_in_range(request().depth, 2, PIPELINE_DEPTH_MAX);
         assert_true((mono_us)request().depth * request().interval_us > round_trip);
     }
@@ -67,9 +67,19 @@ static void the_fetches_cover_any_round_trip(void **unused)
     assert_int_equal(request().depth, 1);
 }
 
+static void an_idle_follower_sends_one_fetch_at_a_time(void **unused)
+{
+    trickle_for(2, 10000);
+    for (int i = 0; i < 10; i++)
+        receive(SECOND_US / 2, 10000, 0, 0);
+    assert_int_equal(request().depth, 1);
+    receive(0, 10000, 100, 100);
+    assert_int_equal(request().depth, PIPELINE_DEPTH_MAX);
+}
+
 static void a_queue_of_its_own_records_is_no_distance(void **unused)
 {
-    idle_for(2, 2000);
+    trickle_for(2, 2000);
     uint32_t depth = request().depth;
     for (int i = 0; i < 100; i++)
         receive(0, SECOND_US / 2, MIB, MIB);
@@ -78,7 +88,7 @@ static void a_queue_of_its_own_records_is_no_distance(void **unused)
 
 static void the_window_grows_on_a_wide_link_and_shrinks_on_a_narrow_one(void **unused)
 {
-    idle_for(2, 30000);
+    trickle_for(2, 30000);
     for (int i = 0; i < 100; i++)
         receive(0, 31000, MIB, MIB);
     assert_int_equal(request().window_bytes, PIPELINE_WINDOW_BYTES_MAX);
@@ -169,6 +179,7 @@ TEST_GROUP("fetch_pipeline")
         cmocka_unit_test_setup(a_near_follower_sends_one_fetch_at_a_time_however_long_they_are_held, begin),
         cmocka_unit_test_setup(one_slow_response_begins_no_pipeline, begin),
         cmocka_unit_test_setup(the_fetches_cover_any_round_trip, begin),
+        cmocka_unit_test_setup(an_idle_follower_sends_one_fetch_at_a_time, begin),
         cmocka_unit_test_setup(a_queue_of_its_own_records_is_no_distance, begin),
         cmocka_unit_test_setup(the_window_grows_on_a_wide_link_and_shrinks_on_a_narrow_one, begin),
         cmocka_unit_test_setup(a_full_window_opens_when_the_follower_has_read, begin),

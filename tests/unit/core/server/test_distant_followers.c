@@ -36,9 +36,9 @@ static int end(void **unused)
 static void create(struct broker_list brokers, const char *key, const char *value)
 {
     create_partitions_on(nodes_get(&n, 11), "t", 1, brokers, key, value);
-    world_run(n.world, 500);
+    world_run(n.world, 3000); // the followers measure the round trip
     produce(nodes_get(&n, 11), "t", -1, 10);
-    world_run(n.world, 3000);
+    world_run(n.world, 500);
 }
 
 static const struct partition_state *state_on(broker_id id)
@@ -47,7 +47,7 @@ static const struct partition_state *state_on(broker_id id)
 }
 
 // Writes steadily, and returns for how many milliseconds a record has waited to be committed at most.
-static uint64_t write_steadily(int writes, size_t bytes, void (*check)(void))
+static uint64_t write_steadily(int writes, size_t bytes)
 {
     mono_us written_at[WRITES_MAX], longest = 0;
     log_offset first = state_on(11)->log_end;
@@ -58,8 +58,6 @@ static uint64_t write_steadily(int writes, size_t bytes, void (*check)(void))
         log_offset oldest = state_on(11)->high_watermark - first;
         if (oldest >= 0 && oldest <= i && world_now(n.world) - written_at[oldest] > longest)
             longest = world_now(n.world) - written_at[oldest];
-        if (check != NULL)
-            check();
     }
     return longest / 1000;
 }
@@ -68,7 +66,7 @@ static void a_record_is_committed_within_one_round_trip(void **unused)
 {
     begin(NULL);
     create(ON(11, 12, 13), NULL, NULL);
-    assert_in_range(write_steadily(300, 100, NULL), ROUND_TRIP_MS - PACE_MS, ONE_TRIP_MS);
+    assert_in_range(write_steadily(300, 100), ROUND_TRIP_MS - PACE_MS, ONE_TRIP_MS);
 }
 
 // They are a round trip behind at every fetch, for several times replica.lag.time.max.ms.
@@ -77,34 +75,31 @@ static void followers_stay_in_sync_at_a_rate_above_the_fetch_limit(void **unused
     begin(ONE_BATCH_A_FETCH "\nreplica.lag.time.max.ms=600");
     create(ON(11, 12, 13), NULL, NULL);
     int32_t partition_epoch = state_on(11)->partition_epoch;
-    (void)write_steadily(200, BATCH_BYTES, NULL); // the window opens
-    assert_in_range(write_steadily(800, BATCH_BYTES, NULL), ROUND_TRIP_MS - PACE_MS, ONE_TRIP_MS);
+    (void)write_steadily(200, BATCH_BYTES); // the window opens
+    assert_in_range(write_steadily(800, BATCH_BYTES), ROUND_TRIP_MS - PACE_MS, ONE_TRIP_MS);
     assert_int_equal(state_on(11)->partition_epoch, partition_epoch);
 }
 
-static void committed_records_are_synced(void)
-{
-    assert_true(state_on(11)->high_watermark <= plog_durable_offset(replica_of(nodes_get(&n, 12), "t")->log));
-}
-
-// A sync lasts longer than a round trip, so a report of what is only appended would come too early.
 static void a_synced_follower_appends_during_a_sync_and_reports_after_it(void **unused)
 {
-    const uint32_t sync_ms = 2 * ROUND_TRIP_MS;
-    begin("kraft.demotion.mode=advise");
+    begin(NULL);
     create(ON(11, 12), "flush.messages", "1");
-    world_host_set_job_us(nodes_get(&n, 12)->host, sync_ms * 1000, sync_ms * 1000);
-    assert_in_range(write_steadily(300, 100, committed_records_are_synced), sync_ms,
-                    ONE_TRIP_MS + (3 * sync_ms));
-    assert_in_range(state_on(11)->log_end - state_on(12)->log_end, 0, ONE_TRIP_MS / PACE_MS / 2);
+    log_offset synced_end = state_on(11)->log_end;
+    world_disk_stick(nodes_get(&n, 12)->host, true);
+    (void)write_steadily(50, 100);
+    world_run(n.world, ONE_TRIP_MS);
+    assert_int_equal(state_on(12)->log_end, state_on(11)->log_end);
+    assert_int_equal(state_on(11)->high_watermark, synced_end);
+    world_disk_stick(nodes_get(&n, 12)->host, false);
+    world_run(n.world, ONE_TRIP_MS);
+    assert_int_equal(state_on(11)->high_watermark, state_on(11)->log_end);
 }
 
 static void a_synced_record_takes_one_round_trip_and_its_syncs(void **unused)
 {
     begin(NULL);
     create(ON(11, 12, 13), "flush.messages", "1");
-    assert_in_range(write_steadily(300, 100, committed_records_are_synced), ROUND_TRIP_MS - PACE_MS,
-                    ONE_TRIP_MS + 10);
+    assert_in_range(write_steadily(300, 100), ROUND_TRIP_MS - PACE_MS, ONE_TRIP_MS + 10);
 }
 
 static void a_catch_up_is_not_limited_to_one_fetch_in_a_round_trip(void **unused)
@@ -114,7 +109,7 @@ static void a_catch_up_is_not_limited_to_one_fetch_in_a_round_trip(void **unused
     create(ON(11, 12), NULL, NULL);
     produce(nodes_get(&n, 11), "t", -1, BATCH_BYTES);
     node_end(nodes_get(&n, 12));
-    (void)write_steadily(batches, BATCH_BYTES, NULL);
+    (void)write_steadily(batches, BATCH_BYTES);
     node_start(nodes_get(&n, 12));
     assert_true(nodes_wait_running(&n, LONG_MS));
     world_run(n.world, (uint64_t)batches * ROUND_TRIP_MS / 8);
@@ -141,7 +136,7 @@ static void a_follower_goes_on_when_its_session_is_evicted(void **unused)
     begin("max.incremental.fetch.session.cache.slots=1");
     create(ON(11, 12), NULL, NULL);
     create_partitions_on(nodes_get(&n, 11), "larger", 3, ON(11, 13), NULL, NULL);
-    (void)write_steadily(300, 100, NULL);
+    (void)write_steadily(300, 100);
     assert_true(fetch_sessions_evictions(nodes_get(&n, 11)->server->broker.sessions) > 0);
     assert_non_null(try_produce(nodes_get(&n, 11), "t", -1, 10, 3ULL * ROUND_TRIP_MS));
     assert_int_equal(state_on(12)->log_end, state_on(11)->log_end);
