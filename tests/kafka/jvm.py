@@ -20,7 +20,7 @@ from verdicts import Result
 
 HERE = Path(__file__).resolve().parent
 HOME = Path(kraft.BUILD, 'kafka-tests').resolve()
-BATCH_SECONDS = 1200  # JUnit interrupts a test long before; this ends one that ignores it
+TEST_SECONDS = 900  # JUnit interrupts a test long before; this ends one that ignores it
 
 
 def fingerprint(files: list[Path]) -> str:
@@ -83,9 +83,7 @@ class Jvm:
     def run(self, batch: dict[str, bool]) -> Iterator[tuple[str, Result | None, str]]:
         """Yields the results as they come, each with what was printed since the one before. A test that never ends has None."""
         self.reusable = False
-        watchdog = threading.Timer(BATCH_SECONDS, self.kill)
-        watchdog.daemon = True
-        watchdog.start()
+        watchdog = self.start_watchdog()
         with contextlib.suppress(BrokenPipeError):  # the JVM's last words are still to be read
             os.write(self.process.stdin.fileno(), json.dumps(batch).encode() + b'\n')
         waiting, output = set(batch), []
@@ -95,6 +93,8 @@ class Jvm:
                 self.reusable = json.loads(rest)['reusable']
                 break
             if mark == '@@RESULT':
+                watchdog.cancel()
+                watchdog = self.start_watchdog()
                 said = json.loads(rest)
                 waiting.discard(said['test'])
                 yield said['test'], Result(said['outcome'], tuple(said['messages']), said['seconds']), ''.join(output)
@@ -104,6 +104,12 @@ class Jvm:
         watchdog.cancel()
         for name in sorted(waiting):
             yield name, None, ''.join(output)
+
+    def start_watchdog(self) -> threading.Timer:
+        watchdog = threading.Timer(TEST_SECONDS, self.kill)
+        watchdog.daemon = True
+        watchdog.start()
+        return watchdog
 
     def kill(self) -> None:
         """The nodes are in the JVM's process group."""

@@ -126,7 +126,7 @@ public abstract class Cluster {
 
     /** Ends the nodes and adds their logs to the test's output. Fails the test if a node has ended by itself. */
     public void close() {
-        Optional<String> death = death();
+        death().ifPresent(Failures::addDeath);
         nodes().forEach(NodeProcess::kill);
         nodes().forEach(node -> System.out.println("---- the log of node " + node.id + "\n" + node.log()));
         nodes.clear();
@@ -137,8 +137,5 @@ public abstract class Cluster {
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
-        death.ifPresent(lastWords -> {
-            throw new AssertionError(lastWords);
-        });
     }
 }

@@ -36,11 +36,23 @@ public final class Failures {
     }
 
     public static boolean goesOnAfter(Throwable failure) {
-        if (!goOn || Arrays.stream(failure.getStackTrace()).anyMatch(frame -> CATCHERS.matcher(frame.getMethodName()).matches())) {
+        List<StackTraceElement> frames = List.of(failure.getStackTrace());
+        if (!goOn || frames.stream().anyMatch(frame -> CATCHERS.matcher(frame.getMethodName()).matches()) || endsScalaWait(frames)) {
             return false;
         }
         add(failure);
         return true;
+    }
+
+    /** The waits of the Scala tests are inlined loops that only fail() ends. Going on would keep them turning. */
+    private static boolean endsScalaWait(List<StackTraceElement> frames) {
+        return frames.stream().anyMatch(frame -> frame.getMethodName().equals("fail"))
+            && frames.stream().anyMatch(frame -> String.valueOf(frame.getFileName()).endsWith(".scala"));
+    }
+
+    /** Thrown from a test's cleanup, this would vanish behind a known failure of the test. So it counts as a place of its own. */
+    static synchronized void addDeath(String lastWords) {
+        MESSAGES.putIfAbsent("the end of a node", lastWords);
     }
 
     static synchronized void add(Throwable failure) {

@@ -102,7 +102,7 @@ public final class NodeProcess {
             command.command().addAll(options);
             Process formatter = command.redirectErrorStream(true).start();
             String output = new String(formatter.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-            if (formatter.onExit().join().exitValue() != 0) {
+            if (!awaitEnd(formatter) || formatter.exitValue() != 0) {
                 throw new IllegalStateException("node " + id + " was not formatted: " + lastLine(output));
             }
         } catch (IOException e) {
@@ -138,15 +138,25 @@ public final class NodeProcess {
         Process stopping = process;
         process = null;
         stopping.destroy();
-        if (stopping.onExit().completeOnTimeout(null, STOP_SECONDS, TimeUnit.SECONDS).join() == null) {
+        if (!awaitEnd(stopping)) {
             System.out.println("node " + id + " did not stop within " + STOP_SECONDS + " s, and is killed");
-            stopping.destroyForcibly().onExit().join();
+            awaitEnd(stopping.destroyForcibly());
         }
     }
 
     void kill() {
         if (isRunning()) {
-            process.destroyForcibly().onExit().join();
+            awaitEnd(process.destroyForcibly());
+        }
+    }
+
+    /** A future with a timeout would start a thread, and a test fails if it ends with more threads than it began with. */
+    private static boolean awaitEnd(Process ending) {
+        try {
+            return ending.waitFor(STOP_SECONDS, TimeUnit.SECONDS);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return false;
         }
     }
 

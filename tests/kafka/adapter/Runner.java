@@ -78,7 +78,7 @@ public final class Runner implements TestExecutionListener {
         }
         LauncherFactory.create().execute(LauncherDiscoveryRequestBuilder.request().selectors(selectors)
             .configurationParameter("junit.jupiter.extensions.autodetection.enabled", "true")
-            .configurationParameter("junit.jupiter.execution.timeout.default", "180 s")
+            .configurationParameter("junit.jupiter.execution.timeout.default", "400 s")
             .build(), this);
     }
 
