@@ -164,7 +164,7 @@ int plog__checksums_settle(struct partition_log *log, bool untouched, struct err
         if (rc == ERR_CORRUPT || rc == ERR_NOSPACE) // only the reads that need this index fail
             rc = 0;
     }
-    // Once this file exists, a load reads the last two segments if that of the recent batches is missing.
+    // Once this file exists, a load reads the recent segments if that of the recent batches is missing.
     if (rc == 0 && !l->checksums.found && l->producers && l->producers_saved == plog_end_offset(log))
         rc = plog__write_recent_batches(log, l->producers, msg);
     bool can_wait = untouched && names == l->names_changed && has_only_grown(log);

@@ -59,24 +59,44 @@ static bool recall_from_file(struct replay *r)
     return good;
 }
 
-// Takes from segment i the batches that precede those in the snapshot at `at`. Damage ends the search.
-static void recall_from_segment(struct replay *r, unsigned i, log_offset at)
+// The oldest of the newest closed segments that hold up to segment.bytes together. A quiet log rolls by time,
+// so the last of them alone may lack a batch whose producer still waits for the answer.
+static unsigned first_recent_segment(const struct partition_log *log)
+{
+    const struct log_loaded *l = log->loaded;
+    unsigned first = l->count - 2;
+    uint64_t bytes = l->segments[first]->size;
+    while (first > 0 && bytes + l->segments[first - 1]->size <= (uint64_t)log->config->segment_bytes)
+        bytes += l->segments[--first]->size;
+    return first;
+}
+
+// Feeds `seen` the batches of segment i below `at`. Damage ends the search in this segment.
+static void scan_segment(struct partition_log *log, unsigned i, log_offset at, struct producer_states *seen)
 {
     struct segment_reader reader;
     struct slice b;
-    if (plog__reader_open_plain(&reader, r->log, i, false, NULL) != 0)
+    if (plog__reader_open_plain(&reader, log, i, false, NULL) != 0)
         return;
     reader.stop_at_damage = true;
-    struct producer_states *seen = producer_states_new();
     while (segment_reader_next(&reader, &b) == 0 && batch_base_offset(b.data) < at)
-        plog__feed_producers(r->log, seen, b.data, b.len, NULL);
+        plog__feed_producers(log, seen, b.data, b.len, NULL);
     segment_reader_fini(&reader);
+}
+
+// Takes from the recent segments the batches that precede those in the snapshot at `at`.
+static void recall_from_segments(struct replay *r, log_offset at)
+{
+    const struct log_loaded *l = r->log->loaded;
+    struct producer_states *seen = producer_states_new();
+    for (unsigned i = first_recent_segment(r->log); i + 1 < l->count && l->segments[i]->base < at; i++)
+        scan_segment(r->log, i, at, seen);
     for (unsigned k = 0; k < producer_states_count(seen); k++)
         producer_states_recall(r->states, producer_states_at(seen, k));
     producer_states_free(seen);
 }
 
-// Without the file of recent batches, the last two segments have most of them: a power cut may tear the file
+// Without the file of recent batches, the recent segments have most of them: a power cut may tear the file
 // just after a roll. Reading those is not worth it for a directory that never had the file.
 // False: the replay is to begin at the active segment's base.
 static bool recall_batches(struct replay *r, log_offset at)
@@ -88,8 +108,8 @@ static bool recall_batches(struct replay *r, log_offset at)
     if (at > active_base)
         return active_base > 0 && !plog__has_snapshot(r->log, active_base);
     bool answers_retries = r->states == l->producers; // a scratch copy does not
-    if (answers_retries && l->count > 1 && at > l->segments[l->count - 2]->base)
-        recall_from_segment(r, l->count - 2, at);
+    if (answers_retries && l->count > 1)
+        recall_from_segments(r, at);
     return true;
 }
 

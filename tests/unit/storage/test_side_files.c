@@ -602,6 +602,24 @@ static void without_their_file_the_batches_of_two_segments_are_recognized(void *
     }
 }
 
+// A quiet log rolls by time while a producer waits for its answers.
+static void without_their_file_the_batches_of_several_small_segments_are_recognized(void **state)
+{
+    for (int clean = 0; clean < 2; clean++) {
+        struct world w;
+        world_init(&w, false);
+        for (int i = 0; i < PRODUCER_BATCHES + 2; i++) {
+            write_as(&w, i < PRODUCER_BATCHES ? IDEMPOTENT : 0);
+            roll(&w);
+        }
+        stop(&w, clean);
+        assert_int_equal(vfs_faulty_corrupt(w.store.disk, DIR "/producer-batches", 3, 1), 0);
+        start(&w);
+        assert_int_equal(recognized_retries(&w), PRODUCER_BATCHES);
+        world_fini(&w);
+    }
+}
+
 // ---- silent producers -------------------------------------------------------------------------------------
 static void restart_after(struct world *w, int64_t ms, bool clean)
 {
@@ -947,6 +965,7 @@ TEST_GROUP("side_files")
         cmocka_unit_test(a_load_keeps_a_producer_whatever_its_timestamps),
         cmocka_unit_test(restarts_do_not_prolong_the_life_of_a_silent_producer),
         cmocka_unit_test(without_their_file_the_batches_of_two_segments_are_recognized),
+        cmocka_unit_test(without_their_file_the_batches_of_several_small_segments_are_recognized),
         cmocka_unit_test(recovery_reopens_no_transaction_whose_marker_is_gone),
         cmocka_unit_test(an_uncompacted_copy_of_a_segment_exposes_no_aborted_record),
         cmocka_unit_test(a_power_failure_after_a_pass_shows_no_damage),
