@@ -5,6 +5,7 @@ Its worked examples run in tests/cluster/manual, the programs that it prints in 
 """
 import functools
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -12,30 +13,12 @@ from pathlib import Path
 import examples
 import kraft
 import pytest
+import releases
 
 TOP = Path(kraft.TOP)
 DOCS = TOP / 'docs'
 INDEX = DOCS / 'README.md'
 MANUAL = [TOP / 'README.md', TOP / 'SECURITY.md', TOP / 'CONTRIBUTING.md', *sorted(DOCS.glob('**/*.md'))]
-FORWARDS = [page for page in DOCS.glob('*.md') if page.name not in ('README.md', 'architecture.md')]
-# What the programs, alert rules and deployment files of a release name as docs/NAME.md, with the headings.
-RELEASED_PATHS = {
-    'autopilot': 'when-it-holds-still',
-    'data-loss': 'losses-are-listed-until-you-confirm-them',
-    'disks': 'a-disk-is-full',
-    'docker': 'files-that-name-zookeeper',
-    'failover': 'elections',
-    'kubernetes': 'add-brokers',
-    'mirror-copies': 'a-partition-has-stopped',
-    'mirror-switches': 'when-a-switch-does-not-finish',
-    'operations': 'set-up replace-a-controller replace-a-disk make-a-static-quorum-dynamic alerts',
-    'share-groups': 'dead-letters',
-    'tiered-storage': 'when-the-store-fails',
-    'tls': 'renew-certificates',
-    'undo': 'records-were-lost',
-} | dict.fromkeys([
-    'alerts', 'backup', 'configuration', 'container-repairs', 'damage', 'dead-broker', 'exactly-once', 'install', 'lost-site', 'migrating',
-    'mirror-reference', 'recovery', 'recovery-reference', 'security', 'syncing', 'upgrading', 'zones'], '')
 PAGE_WORDS_MAX = 1500
 LINK = r'\]\((?!https?:)([^)#\s]*)#?([^)\s]*)\)'
 
@@ -68,13 +51,38 @@ def test_the_index_lists_every_page():
     """The reference of kraft-admin lists its own pages."""
     listed = {(index.parent / path).resolve() for index in (INDEX, DOCS / 'reference/commands/kraft-admin.md')
               for path, _ in re.findall(LINK, index.read_text())}
-    assert [page.name for page in MANUAL if page not in (INDEX, *FORWARDS) and page.resolve() not in listed] == []
+    assert [page.name for page in MANUAL if page != INDEX and page.resolve() not in listed] == []
 
 
-def test_the_pages_and_headings_that_released_programs_name_lead_to_their_pages():
-    assert {page.stem: anchors(page) for page in FORWARDS} == {name: set(headings.split()) for name, headings in RELEASED_PATHS.items()}
-    for page in FORWARDS:
-        assert DOCS / re.search(LINK, page.read_text())[1] == examples.page_path(page.stem)
+@pytest.fixture(scope='module')
+def shipped(tmp_path_factory):
+    """The folder docs/ as the package and the tarball have it."""
+    docs = shutil.copytree(DOCS, tmp_path_factory.mktemp('shipped') / 'docs')
+    subprocess.run([TOP / 'deploy/forwarding-pages.sh', docs], check=True)
+    return docs
+
+
+def is_in(docs, path, anchor):
+    return (docs / path).is_file() and anchor in anchors(docs / path) | {''}
+
+
+def test_the_forwarding_pages_are_generated_and_lead_to_the_manual(shipped):
+    assert {page.name for page in DOCS.glob('*.md')} == {'README.md', 'architecture.md'}
+    links = [link for page in shipped.glob('*.md') if not (DOCS / page.name).exists() for link in re.findall(LINK, page.read_text())]
+    assert ('scale/controllers.md', 'replace-a-controller') in links and is_in(shipped, 'operations.md', 'replace-a-controller')
+    assert [link for link in links if not is_in(DOCS, *link)] == []
+
+
+@pytest.mark.parametrize('release', releases.RELEASES, ids=lambda release: release.name)
+def test_every_path_that_a_release_prints_leads_somewhere(shipped, release):
+    """Pages of the source tree and its setup script name the manual of their own tree, so they are left out."""
+    folders = ['core', 'deploy', 'net', 'raft', 'storage', 'tools', ':!*.md', ':!deploy/setup.sh', ':!tools/generate', ':!tools/site']
+    found = subprocess.run(['git', '-C', TOP, 'grep', '-h', 'docs/', release.commit, '--', *folders], capture_output=True, text=True, check=False)
+    if found.returncode > 1:
+        pytest.skip(f'commit {release.commit} is not in this checkout')
+    named = set(re.findall(r'\bdocs/([\w/-]+\.md)#?([\w-]*)', found.stdout))
+    assert named
+    assert [link for link in named if not is_in(shipped, *link)] == []
 
 
 def test_the_pages_that_the_source_names_exist():

@@ -140,6 +140,7 @@ def test_the_tarball_and_the_package_have_the_files_that_the_manual_names(releas
     manual = package / 'usr/share/doc/kraft-server'
     for top, examples in (tarball, tarball / 'share/examples'), (manual, manual / 'examples'):
         assert (top / 'SECURITY.md').stat().st_size and (top / 'docs/start/install.md').stat().st_size
+        assert '(start/install.md)' in (top / 'docs/install.md').read_text()
         assert all((examples / name).stat().st_size for name in ('monitoring/alerts.yml', 'monitoring/dashboard.json', 'combined.properties'))
         assert os.access(examples / 'make-secrets.sh', os.X_OK)
 

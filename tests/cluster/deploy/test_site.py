@@ -67,6 +67,14 @@ def test_the_sidebar_has_every_page_in_the_order_of_the_index(built, page):
     assert pages - set(targets(page, '.sidebar-tree a')) == set()
 
 
+@pytest.mark.parametrize(('old', 'name', 'anchor'), [
+    ('operations.html', 'operate/operations', ''), ('operations.html#replace-a-controller', 'scale/controllers', '#replace-a-controller')])
+def test_a_path_that_a_release_prints_leads_to_its_page(built, page, old, name, anchor):
+    page.call('/url', url=f'{built.as_uri()}/docs/{old}')
+    wait_for(page, f'docs/{name}')
+    assert page.evaluate('location.hash') == anchor
+
+
 def test_all_that_a_page_loads_is_in_the_site(built):
     loaded = {path.parent / name for path in built.rglob('*.html')
               for name in re.findall(r'<(?:script|img|link)\b[^>]* (?:src|href)="([^"?#]+)', path.read_text())}
