@@ -150,5 +150,19 @@ struct kp_pipeline_response pipeline_leader_answer(struct pipeline_leader *p, si
 void fetch_cursor_seek(struct fetch_cursor *c, const struct partition_state *s, log_offset position)
 {
     if (c->offset < position || c->cuts != s->cuts)
-        *c = (struct fetch_cursor){position, s->cuts};
+        *c = (struct fetch_cursor){.offset = position, .cuts = s->cuts};
+}
+
+// The leader may not learn that a follower has given up a connection, and then serves the fetches that wait
+// there for many seconds. Each read would put the old position in the place of the one that the follower has
+// reported since, and stall the high watermark or shrink the ISR. So a replaced position counts no more.
+bool fetch_cursor_report(struct fetch_cursor *c, const struct partition_state *s, broker_id id,
+                         log_offset position)
+{
+    bool is_repeated = c->has_reported;
+    c->has_reported = true;
+    for (const struct replica_progress *o = s->others; is_repeated && o < s->others + s->others_count; o++)
+        if (o->id == id)
+            return o->log_end == position || o->log_end < 0;
+    return true;
 }

@@ -111,11 +111,15 @@ struct kp_pipeline_response pipeline_leader_answer(struct pipeline_leader *p, si
 struct fetch_cursor {
     log_offset offset; // -1: at the follower's position
     uint32_t cuts;     // of the leader's log when it was read
+    bool has_reported; // a read has counted the position that a fetch last named
 };
 
 #define FETCH_CURSOR_NONE ((struct fetch_cursor){.offset = -1})
 
 // Puts the cursor where the next read begins, for a follower that has reported `position`.
 void fetch_cursor_seek(struct fetch_cursor *c, const struct partition_state *s, log_offset position);
+// Whether a read counts the `position` of follower `id`. Call it after the seek.
+bool fetch_cursor_report(struct fetch_cursor *c, const struct partition_state *s, broker_id id,
+                         log_offset position);
 
 #endif

@@ -256,6 +256,7 @@ static void put_item(struct fetch_session *s, const struct kp_fetch_request_fetc
         item->cursor = FETCH_CURSOR_NONE;
     }
     make_pending(s, item);
+    item->cursor.has_reported = false;
     item->known_high_watermark = p->high_watermark;
     item->offset = p->fetch_offset;
     item->max_bytes = p->partition_max_bytes;

@@ -118,6 +118,8 @@ int16_t partition_fetched_by_locked(struct partition *p, const struct partition_
     struct partition_state *s = &p->state;
     if (partition_state_refuses_fetch(s, args->replica, args->replica_epoch))
         return KE_NOT_LEADER_OR_FOLLOWER;
+    if (args->cursor != NULL && !fetch_cursor_report(args->cursor, s, args->replica, args->offset))
+        return KE_NONE;
     bool has_suspect = has_suspect_follower(s);
     if (has_suspect)
         update_standings(p);

@@ -67,5 +67,7 @@ struct request_conn {
 
 // Resumes a connection that a deferred append has paused, and runs the request that waited for the last one.
 void request_end_deferred_append(struct request_conn *c);
+// Whether its unanswered requests hold half of the memory at which it is no longer read.
+bool request_conn_is_half_full(const struct request_conn *c);
 
 #endif

@@ -180,6 +180,11 @@ static void schedule_sweep(struct request_loop *l)
         node_timer_start(l->loop, &m->sweep, m->pressed ? SWEEP_MS : SWEEP_IDLE_MS);
 }
 
+bool request_conn_is_half_full(const struct request_conn *c)
+{
+    return c->memory.held - c->memory.answered - c->memory.unsent > CONN_BYTES_MAX / 2;
+}
+
 static void pause_or_resume(struct request_conn *c)
 {
     bool pressed = c->loop->memory.pressed && !c->memory.peer;

@@ -36,6 +36,7 @@
 #include "core/server/api/data/fetch_op.h"
 #include "core/server/api/data/nearest_replica.h"
 #include "core/server/request/quota_meter.h"
+#include "core/server/request/request_conn.h"
 
 #define REPLICA_STATE_FROM 15       // version with ReplicaState
 #define ANY_REPLICA_FROM 11         // version whose consumers may read from followers
@@ -77,6 +78,10 @@ static void report_fetch(const struct fetch_op *op)
     failure_detector_fetched(op->broker->detector, op->replica, now_of(op));
     if (s != NULL) {
         s->answer_report_due = 0;
+    }
+    // In a pipeline this fetch may have crossed the last response, for which another one is still due.
+    if (s != NULL && op->pipeline.depth > 1 && op->pipeline.read_bytes < s->pipeline.sent_bytes) {
+        failure_detector_await_fetch(op->broker->detector, op->replica, now_of(op));
     }
 }
 
@@ -303,13 +308,22 @@ static struct fetch_tally read_slots(struct fetch_op *op, bool final)
     return t;
 }
 
+// Fetches that name many partitions hold much memory while they wait, and a connection that holds too much is
+// not read. The leader would then hear no position until enough of them had timed out, one after the other.
+// So it answers them early, and the follower replaces them with fetches that name nothing.
+static bool must_make_room(const struct fetch_op *op)
+{
+    return fetch_is_pipelined(op) && op->rq->conn != NULL && request_conn_is_half_full(op->rq->conn);
+}
+
 // `final`: answer with whatever is there. Returns the fetch to serve next, or NULL.
 static struct fetch_op *try_fetch(struct fetch_op *op, bool final)
 {
     if (!op->waited) { // the slots hold what was read from the disk
         fetch_queue_take_arrivals(op);
     }
-    final |= now_of(op) >= op->deadline || hmap_count(&op->session->by_key) == 0 || is_surplus(op);
+    final |= now_of(op) >= op->deadline || hmap_count(&op->session->by_key) == 0 || is_surplus(op) ||
+             must_make_room(op);
     for (int pass = 0; pass < PASSES_MAX; pass++) {
         struct fetch_tally t = read_slots(op, final);
         if (t.unloaded > 0) {
