@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the metadata says about a *removal*, which is an event of the type EVENT_RECORDS_REMOVED, and what
-// brokers report about one. docs/internals/history-trimmed.md has the protocol. These are its details:
+// brokers report about one. docs/internals/history.md has the protocol. These are its details:
 //
 //   cause = trim | retention
 //   shape = PARTITIONS REPLICATION-FACTOR
