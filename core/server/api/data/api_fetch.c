@@ -327,7 +327,6 @@ static struct fetch_op *try_fetch(struct fetch_op *op, bool final)
     for (int pass = 0; pass < PASSES_MAX; pass++) {
         struct fetch_tally t = read_slots(op, final);
         if (t.unloaded > 0) {
-            op->loaded = true;
             start_reading(op, op->broker->pool_failover, t.unloaded, load_log);
             return NULL;
         }

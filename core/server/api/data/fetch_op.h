@@ -13,6 +13,7 @@
 struct fetch_slot {
     struct fetch_item *item;       // what is asked
     bool current;                  // `read` is filled and the partition has not changed since
+    bool load_tried;               // the log was not loaded at the last pass, which left that to a pool
     broker_id preferred;           // replica that the consumer should read from instead; -1 none
     struct partition_read read;    // result of the last read
     struct plog_verified verified; // by the last job; kept until the fetch waits or ends
@@ -67,7 +68,6 @@ struct fetch_op {
     mono_us reading_since;          // when it began to read cold bytes
     uint32_t first_cold;            // the slot that it reads however long that takes
     int encode_error;               // of fetch_reply
-    bool loaded;                    // loading the logs was tried
     bool waited;                    // cold bytes were read: answer with what there is
 
     struct kp_pipeline_request pipeline; // of a Kraft follower; else a depth of 0

@@ -83,7 +83,6 @@ void fetch_queue_take_arrivals(struct fetch_op *served)
     fetch_slots_release(served);
     fetch_slots_end(served, false);
     take_in(served->session);
-    served->loaded = false; // they may name other logs, which the read would load on the loop
     follow_newest(served);
     fetch_slots_begin(served);
 }

@@ -222,8 +222,11 @@ struct fetch_tally fetch_slots_read(struct fetch_op *op)
         struct fetch_slot *s = &op->slots[i];
         if (!s->current) {
             struct partition *p = find_partition(op, s, &last);
+            // A partition can join a fetch while others are loaded, so each slot gets a try of its own.
+            bool was_tried = s->load_tried && p == s->item->partition;
             fetch_item_bind(s->item, p);
-            if (p != NULL && partition_needs_load(p) && !op->loaded) {
+            s->load_tried = p != NULL && partition_needs_load(p);
+            if (s->load_tried && !was_tried) {
                 tally.unloaded++;
                 continue;
             }
