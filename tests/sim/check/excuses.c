@@ -102,8 +102,8 @@ const struct excuse_row excuse_table[EXCUSES] = {
     [EXCUSE_UNDECLARED_COPY] =
         {
             .name = "undeclared-copy",
-            .cause = "files are copied in without the file `restored`, after a crash, or to undo a restore "
-                     "that was never used",
+            .cause = "files are copied in without the file `restored`, after a crash or the failure of a "
+                     "log directory, or to undo a restore that was never used",
             .scope = "their batches below the highest start that was asked for, a last batch behind "
                      "their only gap, and a remote prefix that they bring along",
             .ends = "with the next restore",

@@ -4,6 +4,7 @@
 #include "core/base/assert.h"
 #include "core/controller/loss/losses.h"
 #include "core/record/batch.h"
+#include "storage/format/clean_mark.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/log/log_files.h"
 #include "tests/sim/check/disk_log.h"
@@ -219,16 +220,30 @@ static bool has_its_only_gap_before_the_last_batch(const struct sim_copies *book
     return false;
 }
 
+// A log directory that has failed is left as after a crash, however orderly its broker stops.
+static bool has_unclean_directory(struct run *r, const struct image_partition *p)
+{
+    for (int32_t i = 0; i < p->replicas_count; i++) {
+        const struct sim_node *n = sim_broker(&r->sim, partition_replicas(p)[i]);
+        char dir[PATH_BYTES], mark[2 * PATH_BYTES];
+        directory_on(r, n, dir);
+        (void)snprintf(mark, sizeof mark, "%.*s/" CLEAN_MARK_NAME, (int)(strrchr(dir, '/') - dir), dir);
+        if (!vfs_faulty_exists(world_host_disk(n->host), mark))
+            return true;
+    }
+    return false;
+}
+
 // After a crash, a copy that is not declared can look like the broker's own files. These may hold deleted
 // records, which must stay deleted. And no checksum covers a batch's base offset, so a gap before the last
 // batch of an otherwise dense log is what a damaged one looks like.
-static void excuse_undeclared(struct run *r, bool undoes_unused_copy)
+static void excuse_undeclared(struct run *r, const struct image_partition *p, bool undoes_unused_copy)
 {
     struct sim_copies *book = &r->copies->book;
     const struct plan *plan = r->sim.plan;
     int64_t way = r->copies->event->b;
     r->copies->has_killed |= (way & PLAN_COPY_AFTER_KILL) != 0;
-    bool crashes = r->copies->has_killed || plan_has_event(plan, PLAN_CRASH);
+    bool crashes = r->copies->has_killed || plan_has_event(plan, PLAN_CRASH) || has_unclean_directory(r, p);
     book->may_pass_for_own = (way & PLAN_COPY_UNDECLARED) && (crashes || undoes_unused_copy);
     if (!book->may_pass_for_own)
         return;
@@ -279,7 +294,7 @@ static void restore(struct run *r, const struct image_partition *p)
     bool undoes_unused_copy =
         c->event->a == PLAN_COPY_NEWER && c->book.restored > 0 && c->book.count == c->book.restored;
     owe_files(&c->book, c->chosen);
-    excuse_undeclared(r, undoes_unused_copy);
+    excuse_undeclared(r, p, undoes_unused_copy);
     c->book.epoch = p->epoch;
     r->sim.counts[PLAN_COPY]++;
     sim_note(&r->sim, &(struct sim_note){.kind = NOTE_FAULT, .client = -1, .event = c->event});
