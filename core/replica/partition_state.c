@@ -533,6 +533,9 @@ void partition_state_truncated(struct partition_state *s, log_offset log_end)
     if (s->log_start > log_end) {
         s->log_start = log_end;
     }
+    if (s->unchecked_start > log_end) { // the log may still start above the leader's
+        s->unchecked_start = log_end;
+    }
     if (s->high_watermark > log_end) {
         s->high_watermark = log_end;
     }

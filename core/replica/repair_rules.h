@@ -49,6 +49,8 @@ struct repair_response {
     log_offset log_start;             // the source's
     struct repair_source_state state; // from KP_TAG_REPAIR_SOURCE
     struct slice records;             // batches; the last one may be incomplete
+    leader_epoch diverging_epoch;     // if `diverged`: the source's newest epoch up to the one that was named
+    log_offset diverging_end;         // if `diverged`: where that epoch ends in the source's log
 };
 
 enum repair_verdict {

@@ -110,6 +110,12 @@ static struct truncation_plan plan_cut(const struct truncation_facts *f, const s
     return plan;
 }
 
+// Each fetch shows that. Before the first one, a full resync has an epoch only if the leader was asked.
+static bool leader_has_end(const struct truncation_facts *f, const struct follower_action *a)
+{
+    return !f->start_is_unchecked || a->epoch >= 0;
+}
+
 // An ordinary restart drops only records below the leader's log start, which no reader can ask for. A full
 // resync gives up records that the leader should have, so it saves them in case the leader fails before they
 // are copied again.
@@ -122,8 +128,8 @@ static struct truncation_plan plan_restart(const struct truncation_facts *f, con
         plan.cutoff = TRUNCATION_SAVES_FOR_MIRROR;
     else if (plan.lost_from >= 0)
         plan.cutoff = TRUNCATION_SAVES_COMMITTED;
-    else if (a->full_resync != NULL) // before the first fetch, the leader has not said that it has the end
-        plan.cutoff = f->start_is_unchecked ? TRUNCATION_SAVES_UNCONFIRMED : TRUNCATION_SAVES_REPLACED;
+    else if (a->full_resync != NULL)
+        plan.cutoff = leader_has_end(f, a) ? TRUNCATION_SAVES_REPLACED : TRUNCATION_SAVES_UNCONFIRMED;
     return plan;
 }
 

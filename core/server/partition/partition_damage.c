@@ -260,7 +260,8 @@ void partition_request_full_resync_locked(struct partition *p, leader_epoch epoc
 void partition_request_full_resync(struct partition *p, leader_epoch epoch, const struct follower_action *a)
 {
     mutex_lock(&p->lock);
-    partition_request_full_resync_locked(p, epoch, a, 0);
+    bool is_repeated = partition_full_resync_reason_locked(p) != NULL; // a divergence may be known by now
+    partition_request_full_resync_locked(p, epoch, a, is_repeated ? p->damage.diverges_at : 0);
     mutex_unlock(&p->lock);
 }
 

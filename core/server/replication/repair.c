@@ -106,6 +106,8 @@ static void keep_response(struct running *run, const struct kp_fetch_response *i
     const struct kp_fetch_response_partition_data *p = in->responses[0].partitions;
     out->error = p->error_code;
     out->diverged = p->diverging_epoch.epoch >= 0;
+    out->diverging_epoch = p->diverging_epoch.epoch;
+    out->diverging_end = p->diverging_epoch.end_offset;
     out->high_watermark = p->high_watermark;
     out->log_start = p->log_start_offset;
     out->state = repair_source_state_read(&p->unknown_tags);

@@ -4,11 +4,13 @@
 // It patches the damaged ranges (repair_ranges.c). After that:
 //  - A follower that needs a full resync, because a range cannot be patched safely or its fetcher says so,
 //    first reads the leader's log up to its own end (the survey). It may have the last good copy of a part.
+//    If it has not fetched since its start, it compares its last epoch with the leader's before that.
 //  - A leader that could neither hand over nor patch uncommitted damage resigns.
 //  - A leader moves its log start past leading segments that every replica lacks.
 #include "core/server/replication/repair_attempt_priv.h"
 
 #include "core/base/mem.h"
+#include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_give_up.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_priv.h"
@@ -164,6 +166,27 @@ static struct repair_command fetch_survey(struct repair_attempt *a, int32_t max_
                                    .max_bytes = max_bytes};
 }
 
+// Only a fetch tells a follower that its log diverges, and one that starts above its leader sends none. That
+// happens when the leader has missed a trim, and such a leader may have missed committed records too. A full
+// resync would then remove those without a report. So this follower asks first, and truncates like any other.
+static bool needs_comparison_locked(struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    bool is_cut_known = partition_full_resync_reason_locked(p) != NULL && p->damage.diverges_at > 0;
+    return p->state.unchecked_start > 0 && p->state.log_start < p->state.log_end &&
+           plog_last_epoch(p->log) >= 0 && !is_cut_known && !partition_has_diverged_locked(p);
+}
+
+static struct repair_command fetch_comparison(struct repair_attempt *a)
+{
+    return (struct repair_command){.kind = REPAIR_FETCH,
+                                   .source = a->leader,
+                                   .epoch = a->epoch,
+                                   .offset = a->own_end.offset,
+                                   .last_epoch = a->own_end.epoch,
+                                   .max_bytes = 1};
+}
+
 struct repair_command repair__begin_survey(struct repair_attempt *a)
 {
     struct partition *p = a->partition;
@@ -179,9 +202,13 @@ struct repair_command repair__begin_survey(struct repair_attempt *a)
                                        .to = is_spare ? 0 : p->state.log_end,
                                        .committed = p->state.high_watermark,
                                        .is_stuck = is_stuck};
+    a->phase = resyncs && needs_comparison_locked(p) ? PHASE_COMPARE : PHASE_SURVEY;
+    if (a->phase == PHASE_COMPARE)
+        a->own_end = (struct epoch_end){plog_last_epoch(p->log), p->state.log_end};
     mutex_unlock(&p->lock);
-    a->phase = PHASE_SURVEY;
-    return resyncs ? fetch_survey(a, 1) : finish(a);
+    if (!resyncs)
+        return finish(a);
+    return a->phase == PHASE_COMPARE ? fetch_comparison(a) : fetch_survey(a, 1);
 }
 
 static struct repair_command full_resync(struct repair_attempt *a)
@@ -191,6 +218,7 @@ static struct repair_command full_resync(struct repair_attempt *a)
         follower_full_resync(a->survey.leader_start, full_resync_reason_locked(a));
     mutex_unlock(&a->partition->lock);
     action.step = FOLLOWER_RESTART;
+    action.epoch = a->shared_epoch;
     return action.full_resync != NULL ? repair__cut(a, action) : finish(a);
 }
 
@@ -206,6 +234,33 @@ static void log_survey_failure(struct repair_attempt *a)
                  "log=%s-%d leader=%d offset=%lld reason=%s", plog_topic(p->log), p->index, a->leader,
                  (long long)a->survey.next, a->why.text);
     mutex_unlock(&p->lock);
+}
+
+// Another attempt would get the same error, so the resync goes on, and saves the log as unconfirmed.
+static bool prevents_comparison(int16_t error)
+{
+    return error == KE_OFFSET_OUT_OF_RANGE || error == KE_OFFSET_MOVED_TO_TIERED_STORAGE ||
+           error == KE_CORRUPT_MESSAGE || error == KE_TOPIC_AUTHORIZATION_FAILED;
+}
+
+// The attempt after a truncation compares again, because one may not be enough (truncation.c).
+static struct repair_command compare(struct repair_attempt *a, const struct repair_response *r)
+{
+    if (r == NULL || (r->error != KE_NONE && !prevents_comparison(r->error))) {
+        (void)err_set(&a->why, ERR_AGAIN, "the leader has not said whether it has the end of this log");
+        log_survey_failure(a);
+        return finish(a);
+    }
+    if (r->error == KE_NONE && r->diverged && r->diverging_end >= 0 &&
+        divergence_exists(a->own_end, (struct epoch_end){r->diverging_epoch, r->diverging_end}))
+        return repair__cut(a, (struct follower_action){.step = FOLLOWER_TRUNCATE,
+                                                       .epoch = r->diverging_epoch,
+                                                       .offset = r->diverging_end,
+                                                       .log_start = r->log_start});
+    if (r->error == KE_NONE && !r->diverged)
+        a->shared_epoch = a->own_end.epoch;
+    a->phase = PHASE_SURVEY;
+    return fetch_survey(a, 1);
 }
 
 static struct repair_command survey(struct repair_attempt *a, const struct repair_response *r)
@@ -247,8 +302,11 @@ static void list_sources(struct repair_attempt *a)
 struct repair_attempt *repair_attempt_new(struct partition *p, struct repair_history *history)
 {
     struct repair_attempt *a = mem_alloc(sizeof *a);
-    *a = (struct repair_attempt){
-        .partition = p, .history = history, .range.from = -1, .why = {"there is no other replica"}};
+    *a = (struct repair_attempt){.partition = p,
+                                 .history = history,
+                                 .range.from = -1,
+                                 .shared_epoch = -1,
+                                 .why = {"there is no other replica"}};
     return a;
 }
 
@@ -261,6 +319,8 @@ struct repair_command repair_attempt_step(struct repair_attempt *a, const struct
     }
     if (response != NULL)
         (void)atomic_fetch_add(&a->partition->env->damage.bytes_copied, response->records.len);
+    if (a->phase == PHASE_COMPARE)
+        return compare(a, response);
     return a->phase == PHASE_SURVEY ? survey(a, response) : repair__take_response(a, response);
 }
 

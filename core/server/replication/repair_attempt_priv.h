@@ -3,6 +3,7 @@
 #ifndef KRAFT_SERVER_REPAIR_ATTEMPT_PRIV_H
 #define KRAFT_SERVER_REPAIR_ATTEMPT_PRIV_H
 
+#include "core/replica/divergence.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/replication/repair_attempt.h"
 #include "storage/repair/log_patch.h"
@@ -18,9 +19,10 @@ struct other_replica {
 
 // Each range is copied, or else mended. The survey follows the last range.
 enum repair_phase {
-    PHASE_COPY,   // the sources' batches replace the range from its start
-    PHASE_MEND,   // single good batches replace the bad ones, also from among a source's own damage
-    PHASE_SURVEY, // the leader's log is read before a full resync
+    PHASE_COPY,    // the sources' batches replace the range from its start
+    PHASE_MEND,    // single good batches replace the bad ones, also from among a source's own damage
+    PHASE_COMPARE, // the leader is asked whether it has the end of this log, unless a fetch has shown that
+    PHASE_SURVEY,  // the leader's log is read before a full resync
 };
 
 struct repair_attempt {
@@ -41,14 +43,16 @@ struct repair_attempt {
     int32_t first_source;        // index of the source of the patch's first batch
     log_offset source_purged;    // its purged_below, while all batches are its own; or REPAIR_PURGED_UNKNOWN
     struct repair_survey survey; // of the leader's log
-    bool gives_up;               // the patch makes a gap of some offsets
-    bool unsafe;                 // a source's batches for the range could revive records
-    bool must_restore;           // some of them are in the patch
-    bool wants_whole_copy;       // some range could not be patched safely
-    bool patched;                // some range has shrunk or gone
-    bool awaits_source;          // a source was not ready, and may have a good copy
-    bool postponed;              // something is about to change that may make the repair possible
-    struct errmsg why;           // the last reason for not patching
+    struct epoch_end own_end;    // of this log, as the comparison names it
+    leader_epoch shared_epoch; // the last one of this log, once the leader is known to have its end; else -1
+    bool gives_up;             // the patch makes a gap of some offsets
+    bool unsafe;               // a source's batches for the range could revive records
+    bool must_restore;         // some of them are in the patch
+    bool wants_whole_copy;     // some range could not be patched safely
+    bool patched;              // some range has shrunk or gone
+    bool awaits_source;        // a source was not ready, and may have a good copy
+    bool postponed;            // something is about to change that may make the repair possible
+    struct errmsg why;         // the last reason for not patching
 };
 
 mono_us repair__now(const struct repair_attempt *a);

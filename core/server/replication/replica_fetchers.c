@@ -304,7 +304,9 @@ static void cut_cb(struct node_task *t)
     bool due = e && e->partition == p && e->at.epoch == c->where.epoch &&
                (followed__is_fetched(e) || e->state == FOLLOWED_DELAYED ||
                 e->state == FOLLOWED_ASKING_START || e->state == FOLLOWED_ASKING_UNEXPIRED);
-    if (due && c->action.step == FOLLOWER_TRUNCATE) { // a full resync reports the loss by itself
+    if (due && c->action.step == FOLLOWER_TRUNCATE && c->action.epoch >= 0) {
+        due = e->at.start_unchecked; // else it fetches again, and may have left that divergence behind
+    } else if (due && c->action.step == FOLLOWER_TRUNCATE) { // a full resync reports the loss by itself
         mutex_lock(&p->lock);
         due = partition_check_locked(p, c->where.epoch, WORK_USE) == KE_NONE &&
               p->state.high_watermark <= c->action.offset;

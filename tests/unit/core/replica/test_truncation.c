@@ -23,7 +23,8 @@ static struct truncation_plan restart(struct truncation_facts f, const char *ful
 {
     return truncation_plan(
         &f, &at,
-        &(struct follower_action){.step = FOLLOWER_RESTART, .offset = 1, .full_resync = full_resync});
+        &(struct follower_action){
+            .step = FOLLOWER_RESTART, .offset = 1, .epoch = -1, .full_resync = full_resync});
 }
 
 #define assert_plan(plan, wanted_step, wanted_cutoff, wanted_lost_from)                                      \
@@ -72,6 +73,9 @@ static void a_restart_saves_the_log_only_in_a_full_resync(void **state)
     assert_plan(restart(f, "why"), TRUNCATION_RESTART, TRUNCATION_SAVES_REPLACED, -1);
     f.start_is_unchecked = true;
     assert_plan(restart(f, "why"), TRUNCATION_RESTART, TRUNCATION_SAVES_UNCONFIRMED, -1);
+    struct follower_action compared = {
+        .step = FOLLOWER_RESTART, .epoch = at.last_epoch, .full_resync = "why"};
+    assert_plan(truncation_plan(&f, &at, &compared), TRUNCATION_RESTART, TRUNCATION_SAVES_REPLACED, -1);
     f.has_diverged = f.divergence_is_listed = true;
     assert_plan(restart(f, "why"), TRUNCATION_SET_ASIDE, TRUNCATION_SAVES_COMMITTED, 2);
 }
