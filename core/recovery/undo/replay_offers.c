@@ -3,6 +3,7 @@
 #include "core/recovery/undo/replay_offers.h"
 
 #include "core/base/mem.h"
+#include "core/recovery/founding.h"
 
 // What the losses of a partition say together.
 struct lost {
@@ -22,6 +23,26 @@ static log_offset higher(log_offset a, log_offset b)
     return a > b ? a : b;
 }
 
+static bool is_truncation(const struct replay_source *s)
+{
+    return s->reason == ASIDE_UNCONFIRMED || s->reason == ASIDE_COMMITTED;
+}
+
+// After a recovery of the quorum, a leader can take records before it finds other ones in the store. It then
+// sets its own aside, and begins the same epoch again at the remote end. So in the first epoch after the
+// jump, the leader has a source's records only if that epoch begins no later there. If it does begin later,
+// *leader becomes the epoch before.
+static void pass_restarted_epoch(const struct replay_source *s, size_t index, struct aside_epoch *leader,
+                                 replay_ask_leader *ask, void *data)
+{
+    leader_epoch epoch = s->epochs[index].epoch;
+    log_offset start = index > 0 ? s->epochs[index - 1].end : s->first;
+    struct aside_epoch before;
+    if (is_truncation(s) && epoch >= FOUNDING_EPOCH_JUMP && ask(data, epoch - 1, &before) &&
+        before.epoch < epoch - FOUNDING_EPOCH_JUMP / 2 && before.end > start)
+        *leader = before;
+}
+
 log_offset replay_find_fork(const struct replay_source *s, replay_ask_leader *ask, void *data)
 {
     struct aside_epoch leader = {.epoch = INT32_MAX, .end = -1};
@@ -29,6 +50,8 @@ log_offset replay_find_fork(const struct replay_source *s, replay_ask_leader *as
         const struct aside_epoch *own = &s->epochs[i - 1];
         if (own->epoch <= leader.epoch && !ask(data, own->epoch, &leader))
             return -1;
+        if (own->epoch == leader.epoch)
+            pass_restarted_epoch(s, i - 1, &leader, ask, data);
         if (own->epoch == leader.epoch)
             return lower(own->end, leader.end);
     }
@@ -56,11 +79,6 @@ static struct lost sum_up(const struct record_loss *losses, size_t count, log_of
         }
     }
     return lost;
-}
-
-static bool is_truncation(const struct replay_source *s)
-{
-    return s->reason == ASIDE_UNCONFIRMED || s->reason == ASIDE_COMMITTED;
 }
 
 // A log that went another way before these losses is left from an earlier one, and may have been replayed.

@@ -394,7 +394,8 @@ int16_t partition_load(struct partition *p)
         struct errmsg why = {.text = ""};
         error = finish_load(p, plog_load_unlocking(p->log, &p->lock, &why), &why);
     }
-    if (error == KE_NONE && !p->tier_resyncing) // a resync from the tier needs the loaded log
+    // A resync from the tier and a claim need the loaded log.
+    if (error == KE_NONE && !restriction_holds(partition_restrictions_locked(p), RESTRICTION_TIER_RESYNC))
         error = partition_check_locked(p, -1, WORK_USE);
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);

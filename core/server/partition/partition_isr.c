@@ -144,11 +144,12 @@ int16_t partition_fetched_by_locked(struct partition *p, const struct partition_
 void partition_set_brokers(struct partition *p, const struct image *image, time_ms now, struct wake_list *wl)
 {
     mutex_lock(&p->lock);
+    bool awaits_store = restriction_holds(partition_restrictions_locked(p), RESTRICTION_TIER_RESYNC);
     const struct image_partition *assigned =
-        p->state.others_count > 0 || p->tier_resyncing ? image_partition(image, p->topic_id, p->index) : NULL;
+        p->state.others_count > 0 || awaits_store ? image_partition(image, p->topic_id, p->index) : NULL;
     if (assigned != NULL && p->state.role == REPLICA_LEADER)
         hand_over_ask(&p->state, partition_successor(assigned), now);
-    if (assigned != NULL && (leads_others(p) || p->tier_resyncing)) {
+    if (assigned != NULL && (leads_others(p) || awaits_store)) {
         const struct image_broker *self = image_broker(image, p->state.self);
         p->state.demotion = (uint8_t)demotion_of_replica(image, assigned, p->state.self);
         for (int32_t i = 0; i < p->state.others_count; i++) {

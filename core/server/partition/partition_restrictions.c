@@ -3,6 +3,7 @@
 #include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/mirror/partition_mirror.h"
 #include "core/server/partition/partition_priv.h"
+#include "core/server/partition/tier/partition_tier.h"
 
 static restriction_set adoption_restrictions(const struct partition *p)
 {
@@ -30,7 +31,8 @@ restriction_set partition_restrictions_locked(const struct partition *p)
                        p->state.role != REPLICA_LEADER && !partition_state_in_isr(&p->state, p->state.self)) |
         restriction_if(RESTRICTION_RESIGNED, p->loss.has_resigned) |
         restriction_if(RESTRICTION_LOW_EPOCH, partition_epoch_is_low(p)) |
-        restriction_if(RESTRICTION_TIER_RESYNC, p->tier_resyncing) |
+        restriction_if(RESTRICTION_TIER_RESYNC,
+                       p->tier_resyncing || (p->tier != NULL && partition_awaits_claim_locked(p))) |
         restriction_if(RESTRICTION_UNLOADABLE, p->load_error != KE_NONE && !plog_is_loaded(p->log));
     return set | adoption_restrictions(p) | (p->mirror != NULL ? partition_mirror_restrictions_locked(p) : 0);
 }

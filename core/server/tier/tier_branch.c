@@ -92,7 +92,8 @@ static bool continues(struct tier_step *step, const struct remote_head *head)
     struct partition *p = step->p;
     bool loaded = partition_load(p) == KE_NONE;
     mutex_lock(&p->lock);
-    bool same = loaded && partition_check_locked(p, v->epoch, WORK_LEAD) == KE_NONE &&
+    restriction_set set = partition_restrictions_locked(p) & ~restriction_if(RESTRICTION_TIER_RESYNC, true);
+    bool same = loaded && p->state.epoch == v->epoch && restriction_against(set, WORK_LEAD) == NULL &&
                 plog_epoch_of(p->log, head->end - 1) == head->last_epoch;
     mutex_unlock(&p->lock);
     return same;
@@ -111,16 +112,19 @@ static int find_lost_head(struct tier_step *step, bool has_gap, struct remote_he
 }
 
 // Claims a head that the store has and rebuilt metadata has lost. If our disks wrote that head, its branch is
-// ours again. Otherwise its objects are only borrowed, and only if records would be missing without them.
+// ours again. Otherwise its objects are only borrowed, and only if records would be missing without them:
+// those in front of the local log, or those that were uploaded while this replica was behind or away.
 static int claim_lost_head(struct tier_step *step, bool has_gap, const struct remote_head *own)
 {
     struct remote_head_copy found;
     int rc = find_lost_head(step, has_gap, &found);
     if (rc)
         return rc;
-    bool is_ours = found.head.generation >= step->task->head.generation &&
-                   found.head.generation < own->generation && continues(step, &found.head);
-    if ((!is_ours && !has_gap) || found.head.id.sequence < own->id.sequence ||
+    bool is_lost =
+        found.head.generation >= step->task->head.generation && found.head.generation < own->generation;
+    bool is_ours = is_lost && continues(step, &found.head);
+    bool has_later_records = is_lost && found.head.objects > 0 && found.head.end > own->end;
+    if ((!is_ours && !has_gap && !has_later_records) || found.head.id.sequence < own->id.sequence ||
         found.head.start < own->start || found.head.id.sequence == REMOTE_NUMBER_MAX)
         return 0;
     struct remote_head next = found.head;
@@ -297,7 +301,7 @@ static int replace_manifest(struct tier_step *step)
     return rc ? rc : ERR_FENCED;
 }
 
-static bool is_cleanup_paused(const struct tier_step *step)
+bool tier__is_cleanup_paused(const struct tier_step *step)
 {
     const struct broker_settings *s = &step->tier->broker->settings;
     struct config_chain chain =
@@ -320,7 +324,7 @@ int tier__load_manifest(struct tier_step *step, struct remote_manifest *out)
         return rc;
     if (v->tier_resyncing || !v->config.enabled || v->config.frozen)
         return err_set(&step->msg, ERR_NOTFOUND, "the store has lost the manifest: %s", missing.text);
-    if (is_cleanup_paused(step)) // a new tier deletes the objects of the old one
+    if (tier__is_cleanup_paused(step)) // a new tier deletes the objects of the old one
         return err_set(&step->msg, ERR_NOTFOUND,
                        "the store lacks the manifest. Copy it there before 'kraft-admin cleanup resume': %s",
                        missing.text);

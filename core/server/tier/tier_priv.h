@@ -267,6 +267,7 @@ struct tier_listing {
 int tier__list_head_copies(struct tier_step *step, const struct remote_head *head,
                            struct tier_listing *listing);
 int tier__claim(struct tier_step *step);
+bool tier__is_cleanup_paused(const struct tier_step *step);
 // Puts a head copy above the deleted head's, as a claim would, so that a copy which uses the branch leaves
 // it.
 int tier__claim_deleted_head(struct tier_step *step, const struct remote_head *last);

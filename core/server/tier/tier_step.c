@@ -300,12 +300,16 @@ void tier__propose_off(struct tier_step *step)
             .id = next.id, .generation = next.generation, .last_epoch = -1, .start = start, .end = start});
 }
 
-// Whether a partition that is not tiered may have been, in metadata that a restore has lost.
+// Whether a partition that is not tiered may have been, in metadata that a recovery or a restore has lost. A
+// log that has all its oldest records may still lack uploaded ones, if its broker was away when tiering
+// began. Looking costs a request for each partition, so such a log does that only while the cleanup is
+// paused.
 static bool may_have_lost_head(const struct tier_step *step)
 {
     leader_epoch generation = generation_of(step->image);
-    return generation > step->task->head.generation && step->view.local_start > 0 &&
-           !step->view.config.delete_on_disable && !step->view.compacted;
+    const struct remote_head *head = &step->task->head;
+    return generation > head->generation && !step->view.config.delete_on_disable && !step->view.compacted &&
+           (step->view.local_start > 0 || (head->id.sequence == 0 && tier__is_cleanup_paused(step)));
 }
 
 // Deletes the objects that are due. A failure has its own retries, and does not end the step.
@@ -388,6 +392,19 @@ static int lead(struct tier_step *step)
     return step->view.leads ? serve(step) : 0;
 }
 
+// A broker that has led the partition through the recovery is hardly stale, so an outage of the store does
+// not stop it. Any other leader goes on waiting (partition_awaits_claim_locked).
+static void end_wait_for_claim(struct tier_step *step)
+{
+    struct partition *p = step->p;
+    if (p == NULL || step->task->claim_sequence == 0)
+        return;
+    mutex_lock(&p->lock);
+    if (p->tier != NULL)
+        p->tier->failed_generation = generation_of(step->image);
+    mutex_unlock(&p->lock);
+}
+
 static bool leads_in_image(const struct tier_step *step)
 {
     const struct image_partition *p =
@@ -433,6 +450,7 @@ void tier__step(struct tier_task *task)
         } else if (rc && task->state != TIER_COMMITTING) {
             tier__failed(task, &task->work, step.msg.text);
             tier__sweep_soon(task); // a put that failed may still land
+            end_wait_for_claim(&step);
         } else if (task->state != TIER_COMMITTING) {
             tier__succeeded(task, &task->work);
         }

@@ -6,6 +6,7 @@
 #include "core/server/partition/tier/partition_tier.h"
 
 #include "core/base/mem.h"
+#include "core/recovery/founding.h"
 #include "core/server/partition/mirror/partition_mirror.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
@@ -41,6 +42,19 @@ static bool has_objects(const struct partition *p)
 static bool head_is_current(const struct partition *p)
 {
     return p->env == NULL || p->tier->head.generation >= atomic_load(&p->env->generation);
+}
+
+// A recovery that went without some broker may have made a stale replica the leader. If that served at once,
+// it would give out offsets that the store has used, and its followers and readers would go back to its end.
+// So it waits until its claim is committed. Only such a recovery, and a restore, make the leader epochs jump,
+// so the leaders of any other do not wait.
+bool partition_awaits_claim_locked(const struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    const struct remote_head *head = partition_head_locked(p);
+    return head != NULL && !head_is_current(p) && !remote_head_is_off(head) && is_tiered(p) &&
+           p->state.role == REPLICA_LEADER && p->state.epoch - FOUNDING_EPOCH_JUMP >= head->last_epoch &&
+           p->tier->failed_generation < atomic_load(&p->env->generation);
 }
 
 // A prefix may reach beyond the head's end: the head is outdated, or the records are to be copied back.

@@ -30,6 +30,7 @@ struct partition_tier {
     time_ms rests_until;  // local retention takes nothing from the idle log before then
     bool sought_epochs;   // the tier's last footer was read for lost epochs, so it is no use to wait for them
     bool has_expired;     // local segments may go once the tier resyncer has found their objects
+    leader_epoch failed_generation; // of the metadata, when a step of the tier's task last failed; 0 none
     struct tier_cut cut;
     bool queued; // the tier resyncer has a job for the partition
 };
@@ -67,6 +68,8 @@ void partition_tier_reconfigure_locked(struct partition *p); // the topic's rule
 // does not fit the head stop serving, and hands work that needs the store to the tier resyncer. `wl` may be
 // NULL if nobody can be waiting for the change.
 void partition_tier_review_locked(struct partition *p, struct wake_list *wl);
+// Whether a leader serves nobody until it has looked for uploads that a recovery of the metadata has missed.
+bool partition_awaits_claim_locked(const struct partition *p);
 // Whether partition_tier_resync has something to do for this replica.
 bool partition_needs_tier_resync_locked(const struct partition *p);
 // The same, or local_retention_release has.

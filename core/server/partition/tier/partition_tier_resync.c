@@ -225,6 +225,18 @@ static void describe_mirror_cut(struct attempt *a)
     cutoff->needs_room = p->state.role == REPLICA_LEADER && !cut.ends_drill;
 }
 
+// Whether the tier has other records at `offset`, where this log has committed ones. An unclean election is
+// listed as a loss, but a recovery of the metadata is not, so after one the replica must report that itself.
+static bool loses_committed(const struct attempt *a, log_offset offset)
+{
+    struct partition *p = a->p;
+    if (a->head.generation == 0 || p->mirror != NULL || offset >= p->state.high_watermark ||
+        offset < a->anchor.log_start)
+        return false;
+    leader_epoch own = plog_epoch_of(p->log, offset), remote = epoch_cache_at(&a->anchor.epochs, offset);
+    return own >= 0 && remote >= 0 && own != remote;
+}
+
 static int restart_locked(struct attempt *a)
 {
     MUST_HOLD(&a->p->lock);
@@ -233,6 +245,9 @@ static int restart_locked(struct attempt *a)
     a->anchor = anchor_of(a);
     log_offset shared = shared_end(p, &a->anchor);
     log_offset start = partition_local_start_locked(p);
+    log_offset lost_from = loses_committed(a, shared) ? shared : -1;
+    if (lost_from >= 0) // before the cut, as in partition_truncate.c
+        partition_store_removal_locked(p, REPORT_TRUNCATED, lost_from, p->state.high_watermark);
     if (a->checked_end < shared)
         shared = a->checked_end > start ? a->checked_end : start;
     a->cut = (struct partition_cut){
@@ -246,6 +261,10 @@ static int restart_locked(struct attempt *a)
     if (p->mirror != NULL)
         describe_mirror_cut(a);
     int err = partition_cut_locked(p, &a->cut, &a->wl, a->why);
+    if (lost_from >= 0 && a->cut.was_tried)
+        partition_report_removal_locked(p, REPORT_TRUNCATED, lost_from, a->cut.old_high_watermark);
+    else if (lost_from >= 0)
+        partition_drop_removal_locked(p, REPORT_TRUNCATED);
     bool leads = p->state.role == REPLICA_LEADER;
     if (err == 0)
         log_write(p->env->log, leads && !a->restored ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "tier",
