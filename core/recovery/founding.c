@@ -2,6 +2,8 @@
 // Compares copies of the metadata, and rewrites the chosen one record by record.
 #include "core/recovery/founding.h"
 
+#include <stdlib.h>
+
 #include "core/config/tier_config.h"
 #include "core/metadata/private_state.h"
 #include "core/metadata/replay.h"
@@ -121,6 +123,25 @@ bool founding_pauses_cleanup(const struct founding *f)
            history_is_ahead(reach_of(f).position, metadata_copy_position(f->source));
 }
 
+// Another copy may come from an earlier recovery, whose epochs have jumped already. The same jump from the
+// source's epochs would repeat those, and replicas would take different records for the same.
+static void raise_epochs_of(const struct founding *f, struct kp_partition_record *p)
+{
+    int64_t epoch = p->leader_epoch, partition_epoch = p->partition_epoch;
+    for (size_t i = 0; i < f->count; i++) {
+        const struct image_partition *other =
+            image_partition(f->copies[i]->image, p->topic_id, p->partition_id);
+        if (other) {
+            epoch = larger(epoch, other->epoch);
+            partition_epoch = larger(partition_epoch, other->partition_epoch);
+        }
+    }
+    if (larger(epoch, partition_epoch) < INT32_MAX - 2 * FOUNDING_EPOCH_JUMP) {
+        p->leader_epoch = (leader_epoch)(epoch + FOUNDING_EPOCH_JUMP);
+        p->partition_epoch = (int32_t)(partition_epoch + FOUNDING_EPOCH_JUMP);
+    }
+}
+
 // Adapts a record of the source. False: the new generation does without it.
 static bool adapt(const struct founding *f, bool raise_epochs, struct metadata_record *r)
 {
@@ -135,12 +156,8 @@ static bool adapt(const struct founding *f, bool raise_epochs, struct metadata_r
         return r->type != METADATA_TOPIC && r->type != METADATA_PARTITION;
     // A lost election must not share its epoch with a later one. The marks of a partition without a leader
     // hold only in its present epoch.
-    struct kp_partition_record *p = &r->body.partition;
-    if (raise_epochs && r->type == METADATA_PARTITION && p->leader != LEADER_NONE &&
-        larger(p->leader_epoch, p->partition_epoch) < INT32_MAX - 2 * FOUNDING_EPOCH_JUMP) {
-        p->leader_epoch += FOUNDING_EPOCH_JUMP;
-        p->partition_epoch += FOUNDING_EPOCH_JUMP;
-    }
+    if (raise_epochs && r->type == METADATA_PARTITION && r->body.partition.leader != LEADER_NONE)
+        raise_epochs_of(f, &r->body.partition);
     return true;
 }
 
@@ -162,6 +179,26 @@ static int copy_source(const struct founding *f, struct image_builder *b, struct
     return err;
 }
 
+static int by_position(const void *a, const void *b)
+{
+    const struct history_position *x = a, *y = b;
+    return history_is_ahead(*x, *y) - history_is_ahead(*y, *x);
+}
+
+// A broker that an earlier recovery has left out checks the record of that recovery, and would refuse this
+// quorum too although it has been compared now. So that record is extended. The furthest position goes last.
+static void cover_copies(const struct founding *f, struct record_list *records)
+{
+    struct history_position *positions = arena_alloc(records->arena, (2 * f->count + 1) * sizeof *positions);
+    for (size_t i = 0; i < f->count; i++) {
+        positions[2 * i] = metadata_copy_position(f->copies[i]);
+        positions[2 * i + 1] = applied_position(f->copies[i]);
+    }
+    qsort(positions, 2 * f->count, sizeof *positions, by_position);
+    for (size_t i = 0; i < 2 * f->count; i++)
+        generation_extend(records, f->source->image, positions[i]);
+}
+
 static int add_generation(const struct founding *f, const struct reach *reach, struct image_builder *b,
                           struct errmsg *msg)
 {
@@ -176,6 +213,7 @@ static int add_generation(const struct founding *f, const struct reach *reach, s
     ids->broker_id = -1;
     ids->next_producer_id = larger(reach->next_producer_id + PRODUCER_ID_JUMP,
                                    (int64_t)f->generation * FOUNDING_PRODUCER_IDS_PER_TERM);
+    cover_copies(f, &records);
     generation_add(&records, f->generation, f->source->image, reach->position);
     if (founding_pauses_cleanup(f))
         config_record_add(&records, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), SLICE_LIT(CLEANUP_PAUSED_KEY),

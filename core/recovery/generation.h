@@ -33,6 +33,10 @@ leader_epoch generation_of(const struct image *image);
 void generation_add(struct record_list *records, leader_epoch generation, const struct image *source,
                     struct history_position compared);
 
+// Appends a record that makes the recovery which followed position `at` cover that position. Appends nothing
+// if `image` has no such recovery, or if it covers the position already.
+void generation_extend(struct record_list *records, const struct image *image, struct history_position at);
+
 // Whether the recovery that followed position `at`, if `image` records one, took that position into account.
 // `own` is the image there, or NULL if it is not known; it lets a node pass that is ahead by no-ops only.
 bool generation_covers(const struct image *image, struct history_position at, const struct image *own);

@@ -16,10 +16,36 @@ static const struct surveyed *find_recovered(const struct survey *s)
     return newest;
 }
 
-static void print_next_steps(const struct local_node *local, bool dynamic)
+// Whether this node's broker will refuse the quorum, by the test that it makes when it starts.
+static bool is_left_out(const struct survey *s, const struct surveyed *recovered)
+{
+    const struct kp_metadata_copy_header *own = &s->nodes[0].copy->header;
+    struct history_position applied = {own->applied_epoch, own->applied_end_offset};
+    struct image *image = own->is_broker && applied.end > 0 ? survey_fetch_image(s, recovered) : NULL;
+    bool left_out = image && !generation_covers(image, applied, NULL);
+    image_unref(image);
+    return left_out;
+}
+
+static void print_choice(node_id id)
+{
+    printf("The broker of node %d has acted on metadata that the recovery lacks, so the node will exit "
+           "unless you choose.\n"
+           "To keep that metadata, stop all controllers and run 'kraft-format recover --source %d'.\n"
+           "To keep the topics of both, see 'A broker is ahead of its controller' in "
+           "docs/reference/recovery-reference.md.\n",
+           id, id);
+}
+
+static void print_next_steps(const struct local_node *local, bool dynamic, bool left_out)
 {
     const struct server_config *c = local->config;
-    printf("Start this controller: kraft-server %s\n", SHELL_WORD(local->options.config_path));
+    if (left_out)
+        printf("To give that metadata up, start this node once with: kraft-server %s --override "
+               "kraft.metadata.accept.older=true\n",
+               SHELL_WORD(local->options.config_path));
+    else
+        printf("Start this controller: kraft-server %s\n", SHELL_WORD(local->options.config_path));
     if (dynamic && !c->auto_join)
         printf("Then make it a voter: kraft-admin quorum add %d\n", c->id);
 }
@@ -59,6 +85,9 @@ static int rejoin(struct survey *s, bool dry_run, struct errmsg *msg)
                        "controller.quorum.voters by controller.quorum.bootstrap.servers");
     printf("Node %d joins the quorum of cluster %s that was founded in term %d, according to node %d.\n",
            own->id, s->cluster_id, theirs->generation, recovered->id);
+    bool left_out = is_left_out(s, recovered);
+    if (left_out)
+        print_choice(own->id);
     if (dry_run) {
         printf("This was a dry run; nothing was changed.\n");
         return 0;
@@ -68,7 +97,7 @@ static int rejoin(struct survey *s, bool dry_run, struct errmsg *msg)
     err = local_node_prepare(local, msg);
     err = err ? err : local_node_found(local, &f, msg);
     if (err == 0)
-        print_next_steps(local, f.dynamic);
+        print_next_steps(local, f.dynamic, left_out);
     return err;
 }
 

@@ -5,10 +5,10 @@
 #include <stdio.h>
 
 #include "core/base/mem.h"
-#include "core/base/path.h"
 #include "core/base/unit_text.h"
 #include "core/recovery/log_inventory.h"
 #include "raft/inspect.h"
+#include "raft/limits.h"
 #include "storage/small_file.h"
 
 // ---- the list -------------------------------------------------------------------------------------------
@@ -82,6 +82,55 @@ static int inspect(struct survey *s, const char *path, struct surveyed *node, st
     return 0;
 }
 
+// The newest log that `rejoin` has set aside in `log_path` and that is older than `generation`; NULL none.
+static struct image *read_replaced(struct survey *s, const char *log_path, leader_epoch generation,
+                                   const char **path)
+{
+    struct vfs *fs = s->local->fs;
+    struct vfs_stat st;
+    unsigned count = 0;
+    while (count < RAFT_REPLACED_LOGS_MAX &&
+           fs->ops->stat(fs, arena_printf(&s->arena, "%s/replaced-%u", log_path, count + 1), &st) == 0)
+        count++;
+    for (; count > 0; count--) {
+        struct raft_copy found;
+        struct image *image = NULL;
+        struct errmsg ignored;
+        *path = arena_printf(&s->arena, "%s/replaced-%u", log_path, count);
+        if (raft_inspect(fs, *path, &found, &image, &ignored) != 0)
+            continue;
+        raft_copy_fini(&found);
+        if (image_metadata_version(image) > 0 && generation_of(image) < generation)
+            return image;
+        image_unref(image);
+    }
+    return NULL;
+}
+
+// A combined node has one metadata log, and `rejoin` sets it aside. If the recovery lacked what the broker
+// had acted on, that broker refuses the new quorum, and the old log is the only copy of its metadata. So the
+// old log stands for the node until its broker has followed the new quorum. Call it once the copy has its
+// marks.
+static void prefer_replaced(struct survey *s, const char *log_path, struct surveyed *node,
+                            struct metadata_copy *copy)
+{
+    struct kp_metadata_copy_header *h = &copy->header;
+    struct history_position applied = {h->applied_epoch, h->applied_end_offset};
+    leader_epoch generation = h->generation;
+    if (applied.end == 0 || applied.epoch >= generation ||
+        (generation_of(copy->image) > 0 && generation_covers(copy->image, applied, NULL)))
+        return;
+    const char *path = NULL;
+    struct image *image = read_replaced(s, log_path, applied.epoch + 1, &path);
+    if (!image)
+        return;
+    metadata_copy_set_image(copy, image);
+    image_unref(image);
+    h->generation = generation; // the controller still belongs to the new quorum
+    node->where = path;
+    node->remark = node->unread = NULL;
+}
+
 static int inspect_local(struct survey *s, struct surveyed *node, struct metadata_copy *copy,
                          struct errmsg *msg)
 {
@@ -113,6 +162,8 @@ int survey_read_local(struct survey *s, struct errmsg *msg)
     for (uint32_t i = 0; i < local->dirs.count; i++)
         history_marks_read(local->fs, local->dirs.dirs[i].path, &marks);
     metadata_copy_set_marks(copy, &marks);
+    if (err == 0 && c->is_broker)
+        prefer_replaced(s, local->log_path, node, copy);
     if (err == 0 && s->with_logs && c->is_broker)
         err = log_inventory_take(local->fs, c, copy, msg);
     if (err)
@@ -120,22 +171,27 @@ int survey_read_local(struct survey *s, struct errmsg *msg)
     return err ? err : survey__take(s, node, copy, msg);
 }
 
-// `path` is a log directory, or the metadata log in one.
-static int read_directory(struct survey *s, const char *path, struct surveyed *node,
+// `path` is a log directory, the metadata log in one, or an old log that is kept in that.
+static int read_directory(struct survey *s, const char *path, bool as_backup, struct surveyed *node,
                           struct metadata_copy *copy, struct errmsg *msg)
 {
     struct vfs *fs = s->local->fs;
     struct vfs_stat st;
-    char *inner = path_join(path, "__cluster_metadata-0");
+    const char *inner = arena_printf(&s->arena, "%s/__cluster_metadata-0", path);
     bool is_log_dir = fs->ops->stat(fs, inner, &st) == 0;
     const char *log_dir = is_log_dir ? path : arena_printf(&s->arena, "%s/..", path);
+    if (!is_log_dir &&
+        fs->ops->stat(fs, arena_printf(&s->arena, "%s/../../__cluster_metadata-0", path), &st) == 0 &&
+        strstr(path, "replaced-"))
+        log_dir = arena_printf(&s->arena, "%s/../..", path);
     int err = inspect(s, is_log_dir ? inner : path, node, copy, msg);
-    mem_free(inner);
     struct meta_properties props;
     if (err == 0 && meta_properties_read(fs, log_dir, &props, NULL) == 0) {
         struct history_marks marks = HISTORY_MARKS_NONE;
         history_marks_read(fs, log_dir, &marks);
         metadata_copy_set_marks(copy, &marks);
+        if (!as_backup)
+            prefer_replaced(s, is_log_dir ? inner : path, node, copy);
         copy->header.node_id = props.id;
         copy->header.is_broker = image_broker(copy->image, props.id) != NULL;
         copy->header.cluster_id = arena_dup_slice(&copy->arena, slice_str(props.cluster_id));
@@ -174,7 +230,8 @@ int survey_read_path(struct survey *s, const char *path, bool as_backup, struct 
         return err_set(msg, ERR_TOO_LARGE, "more than %d copies", SURVEY_NODES_MAX);
     struct metadata_copy *copy = survey__new_copy();
     struct kp_metadata_copy_header *h = &copy->header;
-    err = st.is_dir ? read_directory(s, path, node, copy, msg) : read_file(s, path, node, copy, msg);
+    err =
+        st.is_dir ? read_directory(s, path, as_backup, node, copy, msg) : read_file(s, path, node, copy, msg);
     if (err == 0 && as_backup && image_metadata_version(copy->image) == 0)
         err = err_set(msg, ERR_INVALID, "%s holds no metadata", path);
     if (err == 0 && !as_backup && h->node_id < 0)

@@ -73,6 +73,9 @@ int survey_ask_network(struct survey *s, struct errmsg *msg);
 // For a state that passes by itself: pauses and forgets all nodes, so that the caller can collect them again.
 // The first call prints what is `awaited`. False: --timeout has passed since then, and nothing is forgotten.
 bool survey_try_again(struct survey *s, const char *awaited);
+// The metadata of a running node that has answered without its records; the caller owns it. NULL: it is not
+// to be had.
+struct image *survey_fetch_image(const struct survey *s, const struct surveyed *node);
 // Has every running broker refuse controllers below `term`. ERR_STATE: one has moved on since it was asked.
 int survey_fence_brokers(struct survey *s, leader_epoch term, struct errmsg *msg);
 

@@ -303,6 +303,17 @@ bool survey_try_again(struct survey *s, const char *awaited)
     return true;
 }
 
+struct image *survey_fetch_image(const struct survey *s, const struct surveyed *node)
+{
+    struct metadata_copy *copy = NULL;
+    struct errmsg ignored;
+    if (fetch(s, node, (struct kp_copy_metadata_request){.with_records = true}, &copy, &ignored) != 0)
+        return NULL;
+    struct image *image = image_ref(copy->image);
+    survey__free_copy(copy);
+    return image;
+}
+
 int survey_fence_brokers(struct survey *s, leader_epoch term, struct errmsg *msg)
 {
     int err = 0;

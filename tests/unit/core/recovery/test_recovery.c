@@ -251,9 +251,35 @@ static void a_generation_covers_what_was_compared_and_no_ops(void **state)
     // A second recovery without that broker does not make up for the first.
     struct history_position in_first = history_position_of(w.founded);
     metadata_copy_set_image(&w.nodes[0], w.founded);
+    share_source_with(1); // its own copy is not among those that are compared
     found(false, false);
     assert_false(generation_covers(w.founded, ahead, NULL));
     assert_true(generation_covers(w.founded, in_first, NULL));
+}
+
+static void a_second_recovery_covers_the_brokers_that_it_has_compared(void **state)
+{
+    found(false, false);
+    share_source_with(1);
+    add_topic(1, "late", 2);
+    struct history_position ahead = metadata_copy_position(&w.nodes[1]),
+                            further = {ahead.epoch, ahead.end + 1};
+    metadata_copy_set_marks(&w.nodes[2], &(struct history_marks){.applied = {ahead.epoch, ahead.end - 1}});
+    metadata_copy_set_image(&w.nodes[0], w.founded);
+    for (int restore = 0; restore < 2; restore++) {
+        found(restore, false);
+        assert_true(generation_covers(w.founded, ahead, NULL));
+        assert_false(generation_covers(w.founded, further, NULL));
+    }
+}
+
+static void a_recovery_from_a_broker_that_was_left_out_repeats_no_epoch(void **state)
+{
+    found(false, true);
+    leader_epoch first = founded("t", 0)->epoch;
+    metadata_copy_set_image(&w.nodes[1], w.founded);
+    found(false, false);
+    assert_int_equal(founded("t", 0)->epoch, first + FOUNDING_EPOCH_JUMP);
 }
 
 static void a_broker_that_an_earlier_recovery_left_out_conflicts(void **state)
@@ -414,6 +440,8 @@ TEST_GROUP("recovery")
         TEST(counters_jump_past_every_copy),
         TEST(restoring_one_backup_twice_repeats_nothing),
         TEST(a_generation_covers_what_was_compared_and_no_ops),
+        TEST(a_second_recovery_covers_the_brokers_that_it_has_compared),
+        TEST(a_recovery_from_a_broker_that_was_left_out_repeats_no_epoch),
         TEST(a_broker_that_an_earlier_recovery_left_out_conflicts),
         TEST(restored_replicas_are_where_the_logs_are),
         TEST(a_wiped_replica_stays_if_nobody_took_its_place),
