@@ -32,7 +32,7 @@ static int judge(const struct raft_copy *copy, const char *dir, struct errmsg *m
         return err_set(
             msg, ERR_CORRUPT,
             "%s/quorum-state is missing beside the log of a static quorum. If this node was a "
-            "broker, run it as one and first make the quorum dynamic (operations.md). If not, this "
+            "broker, run it as one and first make the quorum dynamic (controllers.md). If not, this "
             "voter has forgotten its vote. " ADVICE_REPLACE,
             dir);
     if (copy->writer == RAFT_WRITER_NONE && copy->end_offset > 0)

@@ -23,16 +23,16 @@ int unformatted_explain(const struct server_config *c, const struct meta_dirs *d
         return err_set(
             msg, ERR_NOTFOUND,
             "%s is not formatted: mount its disk, or run " FORMAT ". On a replaced disk, do that only if the "
-            "other voters are a majority ('Replace a controller' in operations.md); if not, " ADVICE_RECOVER,
+            "other voters are a majority ('Replace a controller' in controllers.md); if not, " ADVICE_RECOVER,
             dir, id);
     if (c->voters_count == 0 && (used || c->bootstrap_count > 1))
         return err_set(
             msg, ERR_NOTFOUND,
             "%s is not formatted: mount its disk, or join the cluster with " FORMAT
             " --no-initial-controllers "
-            "('Replace a controller' in operations.md). If no majority of the voters is left, " ADVICE_RECOVER
+            "('Replace a controller' in controllers.md). If no majority of the voters is left, " ADVICE_RECOVER
             "%s",
-            dir, id, used ? "" : ". For a new cluster, see 'Set up' in operations.md");
+            dir, id, used ? "" : ". For a new cluster, see setup.md");
     if (used)
         return err_set(
             msg, ERR_NOTFOUND,

@@ -66,6 +66,19 @@ def is_in(docs, path, anchor):
     return (docs / path).is_file() and anchor in anchors(docs / path) | {''}
 
 
+def pages_without_folder(source):
+    """Messages that are short of space name a page alone, as in: 'Replace a controller' (controllers.md)."""
+    found = re.findall(r"(?:'([A-Z][\w ]+)' (?:in )?|[a-z] )\(?([a-z-]+\.md)\b", source)
+    return [(name, heading.lower().replace(' ', '-')) for heading, name in found]
+
+
+def test_the_pages_that_messages_name_without_a_folder_have_their_headings():
+    files = [path for folder in ('core', 'net', 'raft', 'storage', 'tools') for path in (TOP / folder).rglob('*.[ch]')]
+    named = {link for path in files for link in pages_without_folder(path.read_text())}
+    assert ('controllers.md', 'replace-a-controller') in named
+    assert [(name, anchor) for name, anchor in named if not any(is_in(folder, name, anchor) for folder in DOCS.iterdir())] == []
+
+
 def test_the_forwarding_pages_are_generated_and_lead_to_the_manual(shipped):
     assert {page.name for page in DOCS.glob('*.md')} == {'README.md', 'architecture.md'}
     links = [link for page in shipped.glob('*.md') if not (DOCS / page.name).exists() for link in re.findall(LINK, page.read_text())]
@@ -77,12 +90,12 @@ def test_the_forwarding_pages_are_generated_and_lead_to_the_manual(shipped):
 def test_every_path_that_a_release_prints_leads_somewhere(shipped, release):
     """Pages of the source tree and its setup script name the manual of their own tree, so they are left out."""
     folders = ['core', 'deploy', 'net', 'raft', 'storage', 'tools', ':!*.md', ':!deploy/setup.sh', ':!tools/generate', ':!tools/site']
-    found = subprocess.run(['git', '-C', TOP, 'grep', '-h', 'docs/', release.commit, '--', *folders], capture_output=True, text=True, check=False)
+    found = subprocess.run(['git', '-C', TOP, 'grep', '-hF', '.md', release.commit, '--', *folders], capture_output=True, text=True, check=False)
     if found.returncode > 1:
         pytest.skip(f'commit {release.commit} is not in this checkout')
     named = set(re.findall(r'\bdocs/([\w/-]+\.md)#?([\w-]*)', found.stdout))
     assert named
-    assert [link for link in named if not is_in(shipped, *link)] == []
+    assert [link for link in named | set(pages_without_folder(found.stdout)) if not is_in(shipped, *link)] == []
 
 
 def test_the_pages_that_the_source_names_exist():

@@ -47,7 +47,7 @@ static int refuse(struct admin *a, const struct replacement *r)
     if (r->is_static)
         return admin_refused(a,
                              "the quorum is static: format the new disk and start the controller once with "
-                             "--disk-replaced, as in 'Replace a controller' (operations.md)");
+                             "--disk-replaced, as in 'Replace a controller' (controllers.md)");
     if (r->observer)
         return admin_refused(
             a,
