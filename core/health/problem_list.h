@@ -285,7 +285,7 @@ PROBLEM(DEFAULTS_DIFFER, "defaults_differ", WARNING, "brokers",
 PROBLEM(INTERNAL_TOPIC_POLICY, "internal_topic_policy", WARNING, "topics",
     "the configs of 1 internal topic delete state that is still in use",
     "the configs of {count} internal topics delete state that is still in use",
-    "give it the config that health names, with kraft-admin configs alter; 'kraft-admin configs describe {topic}' shows "
+    "give the topic the config that health names, with kraft-admin configs alter; 'kraft-admin configs describe {topic}' shows "
     "those that it has")
 PROBLEM(TWO_VOTERS, "two_voters", WARNING, "quorum",
     "the quorum has two voters, and stops if either is down", "the quorum has two voters, and stops if either is down",
@@ -332,9 +332,9 @@ PROBLEM(MEMORY_LOW, "memory_low", WARNING, "brokers",
     "broker. 'kraft-admin groups list' and 'kraft-admin txn list' show what is kept; delete unused groups, or "
     "lower offsets.retention.minutes or transactional.id.expiration.ms")
 PROBLEM(FORGOTTEN_EARLY, "forgotten_early", WARNING, "brokers",
-    "broker {node} forgets the names of a busy application early",
-    "{count} or more families of names are forgotten early",
-    "if that is too short for their savepoints or pauses, let the application reuse its names, or restart the "
+    "broker {node} is short of memory, and expires an application's transactional ids or groups early",
+    "{count} or more applications have transactional ids or groups that expire early",
+    "if the application needs them for longer, as for a savepoint, let it reuse its ids, or restart the "
     "broker with a higher kraft.memory.budget.bytes")
 PROBLEM(EXPIRED_ON_ARRIVAL, "expired_on_arrival", WARNING, "topics",
     "records of 1 topic had expired on arrival, and were deleted",
@@ -354,14 +354,14 @@ PROBLEM(CLOCK_AHEAD, "clock_ahead", WARNING, "brokers",
     "set the clocks right, before records or offsets expire early")
 PROBLEM(AUTOPILOT_BLOCKED, "autopilot_blocked", WARNING, "autopilot",
     "the autopilot is blocked: {detail}", "the autopilot is blocked",
-    "remove that obstacle; 'kraft-admin autopilot' shows all that it waits for")
+    "remove the cause that health names; 'kraft-admin autopilot' shows all that it waits for")
 PROBLEM(AUTOPILOT_PAUSED, "autopilot_paused", WARNING, "autopilot",
     "the autopilot is paused, so no lost replica is replaced",
     "the autopilot is paused, so no lost replica is replaced",
     "when the maintenance is over, run 'kraft-admin autopilot resume'")
 PROBLEM(SLOW_BROKER, "slow_broker", WARNING, "brokers",
     "{detail}", "{count} brokers are slow",
-    "check that resource. A demoted broker returns by itself once it keeps pace; "
+    "check the resource that health names. A demoted broker returns by itself once it keeps pace; "
     "'kraft-admin brokers list' shows what it still serves")
 PROBLEM(BROKER_DEMOTED, "broker_demoted", WARNING, "brokers",
     "broker {node} is demoted for maintenance", "{count} brokers are demoted for maintenance",
@@ -372,7 +372,7 @@ PROBLEM(TINY_THROTTLE, "tiny_throttle", WARNING, "brokers",
     "'kraft-admin configs describe --broker {node}' shows where it is set, unless it is the --throttle of a plan")
 PROBLEM(TRANSACTION_BLOCKING, "transaction_blocking", WARNING, "transactions",
     "transaction {detail}", "{count} transactions have been open for long, and block readers",
-    "have its producer end it, or wait for its timeout; 'kraft-admin txn blockers' has the partitions")
+    "have the producer end its transaction, or wait for its timeout; 'kraft-admin txn blockers' has the partitions")
 PROBLEM(STORE_ERRORS, "store_errors", WARNING, "tiers",
     "broker {node} gets errors from the object store", "{count} brokers get errors from the object store",
     "remove the cause that 'kraft-admin tier status' names; the broker keeps trying")

@@ -15,10 +15,17 @@ INTRO = '''# Alerts
 <!-- Generated: tools/generate/alerts_manual.py > docs/repair/alerts.md -->
 
 `deploy/monitoring/alerts.yml` has these rules [for Prometheus](../operate/monitoring.md#prometheus-and-grafana). Critical alerts are in bold.
-If an alert links to a [problem](problems.md), run `kraft-admin health` and follow that problem's next step. The alert's `runbook` repeats the step.
+Each rule's `runbook` annotation says what to do, so the notification of an alert has the remedy too.'''
+OWN_REMEDY = '''
+## Alerts with a remedy of their own
 
 | Alert | When | What to do |
 |---|---|---|'''
+PROBLEM_REMEDY = '''
+## Alerts for the problems that `health` reports
+
+For each of the alerts below, run `kraft-admin health`. The command names the [problem](problems.md) and its next step.
+'''
 
 
 def annotation(rule: str, key: str) -> str:
@@ -49,13 +56,18 @@ def with_runbook(rule: str) -> str:
     return re.sub(r'(?<= runbook: ).*', lambda _: f'"{runbook}"', rule)
 
 
+def name_of(rule: str) -> str:
+    bold = '**' if 'severity: critical' in rule else ''
+    return f'{bold}`{rule.split()[0]}`{bold}'
+
+
 def print_page(rules: list[str]) -> None:
-    print(INTRO)
+    print(INTRO, OWN_REMEDY, sep='\n')
     for rule in rules:
-        bold = '**' if 'severity: critical' in rule else ''
-        links = ', '.join(f'[`{code}`](problems.md)' for code in codes_of(rule))
-        todo = f'See {links}.' if links else annotation(rule, 'runbook')
-        print(f'| {bold}`{rule.split()[0]}`{bold} | {annotation(rule, "description")} | {todo} |')
+        if not codes_of(rule):
+            print(f'| {name_of(rule)} | {annotation(rule, "description")} | {annotation(rule, "runbook")} |')
+    print(PROBLEM_REMEDY)
+    print(', '.join(name_of(rule) for rule in rules if codes_of(rule)) + '.')
 
 
 def main() -> None:

@@ -26,13 +26,12 @@ int unformatted_explain(const struct server_config *c, const struct meta_dirs *d
             "other voters are a majority ('Replace a controller' in controllers.md); if not, " ADVICE_RECOVER,
             dir, id);
     if (c->voters_count == 0 && (used || c->bootstrap_count > 1))
-        return err_set(
-            msg, ERR_NOTFOUND,
-            "%s is not formatted: mount its disk, or join the cluster with " FORMAT
-            " --no-initial-controllers "
-            "('Replace a controller' in controllers.md). If no majority of the voters is left, " ADVICE_RECOVER
-            "%s",
-            dir, id, used ? "" : ". For a new cluster, see setup.md");
+        return err_set(msg, ERR_NOTFOUND,
+                       "%s is not formatted: mount its disk, or join the cluster with " FORMAT
+                       " --no-initial-controllers "
+                       "('Replace a controller' in controllers.md). If no majority of the voters is "
+                       "left, " ADVICE_RECOVER "%s",
+                       dir, id, used ? "" : ". For a new cluster, see setup.md");
     if (used)
         return err_set(
             msg, ERR_NOTFOUND,

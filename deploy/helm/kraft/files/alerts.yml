@@ -110,7 +110,7 @@ groups:
           summary: 'Broker {{ $labels.broker }} is demoted{{ with printf "max(kraft_demoted_behind_bytes{kafka_cluster=%q,broker=%q})" $labels.kafka_cluster $labels.broker | query }} and {{ . | first | value | humanize }}B behind{{ end }}. If another broker died, writes would stop for {{ if eq $value $value }}{{ $value | printf "%.0f" }} s{{ else }}an unknown time{{ end }}'
           description: A slow broker has been demoted for 1 minute. If writes would stop for longer than `replica.lag.time.max.ms`, `KraftCriticalProblem` fires too.
           problems: slow_broker, demoted_broker_behind
-          runbook: "Run `kraft-admin health`. For `slow_broker`: Check that resource. A demoted broker returns by itself once it keeps pace; `kraft-admin brokers list` shows what it still serves. See docs/prepare/slow-brokers.md. For `demoted_broker_behind`: Restart no other broker. Repair the demoted one, or lower the load until it has caught up; `kraft-admin brokers list` shows what it still serves. See docs/prepare/slow-brokers.md."
+          runbook: "Run `kraft-admin health`. For `slow_broker`: Check the resource that health names. A demoted broker returns by itself once it keeps pace; `kraft-admin brokers list` shows what it still serves. See docs/prepare/slow-brokers.md. For `demoted_broker_behind`: Restart no other broker. Repair the demoted one, or lower the load until it has caught up; `kraft-admin brokers list` shows what it still serves. See docs/prepare/slow-brokers.md."
 
       - alert: KraftAutopilotBlocked
         expr: max by (kafka_cluster) (kraft_autopilot_blocked) > 0
@@ -120,7 +120,7 @@ groups:
           summary: 'The autopilot cannot heal the cluster'
           description: The autopilot has needed an operator for 5 minutes.
           problems: autopilot_blocked
-          runbook: "Run `kraft-admin health`. For `autopilot_blocked`: Remove that obstacle; `kraft-admin autopilot` shows all that it waits for. See docs/scale/autopilot.md#the-autopilot-is-blocked-or-waiting."
+          runbook: "Run `kraft-admin health`. For `autopilot_blocked`: Remove the cause that health names; `kraft-admin autopilot` shows all that it waits for. See docs/scale/autopilot.md#the-autopilot-is-blocked-or-waiting."
 
       - alert: KraftUncleanElection
         expr: increase(kafka_controller_controllerstats_uncleanleaderelections_total[10m]) > 0
