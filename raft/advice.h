@@ -8,7 +8,7 @@
 
 #define ADVICE_RECOVER "run kraft-format recover --config FILE --dry-run (recovery.md)"
 #define ADVICE_REPLACE                                                                                       \
-    "If the other voters are a majority, follow 'Replace a controller' (controllers.md); if "                 \
+    "If the other voters are a majority, follow 'Replace a controller' (controllers.md); if "                \
     "not, " ADVICE_RECOVER
 
 // For a controller that has lost its vote, and cannot ask the voters that it knew last.

@@ -110,8 +110,7 @@ def test_the_cluster_survives_a_killed_broker_scales_and_keeps_its_data(compose)
 
 def test_the_commands_of_the_autopilot_page_fill_a_new_broker_and_replace_a_killed_one(compose):
     with open(os.path.join(kraft.TOP, 'docs/scale/autopilot.md')) as page:
-        function, *commands = page.read().split('```sh\n')[1].split('```')[0].splitlines()
-    adding = next(i for i, command in enumerate(commands) if 'kill' in command)
+        (function, *adding), killing = (block.split('```')[0].splitlines() for block in page.read().split('```sh\n')[1:3])
 
     def follow(lines):
         return subprocess.check_output(['sh', '-ec', '\n'.join([function, *lines])], cwd=DEPLOY, stdin=subprocess.DEVNULL, text=True,
@@ -123,9 +122,9 @@ def test_the_commands_of_the_autopilot_page_fill_a_new_broker_and_replace_a_kill
     compose.up()
     compose.admin('kafka-1', 'topics', 'create', 'orders', '-p', '12')
     compose.admin('kafka-1', 'produce', 'orders', '--batch-bytes', '1024', input=''.join(lines))
-    print(follow(commands[:adding]))
+    print(follow(adding))
     wait_for_replicas({1: 9, 2: 9, 3: 9, 4: 9})
-    print(follow(commands[adding:]))
+    print(follow(killing))
     wait_for_replicas({1: 12, 3: 12, 4: 12})
     history = ' '.join(event['message'] for event in json.loads(monitoring.request(9404, '/api/v1/autopilot').text)['history'])
     assert 'fill brokers' in history and 'replace lost replicas' in history

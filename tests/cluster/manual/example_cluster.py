@@ -37,7 +37,7 @@ class ExampleCluster(replicated.Brokers):
 
     def add_broker(self, node_id):
         node = self.cluster.add(node_id, roles='broker', bootstrap=self[1].bootstrap, extra=self[1].extra)
-        node.format(self.cluster.cluster_id, '--no-initial-controllers')
+        node.write_config()  # a new broker formats itself
         self.nodes.append(node)
         self.start_nodes(node)
         return node

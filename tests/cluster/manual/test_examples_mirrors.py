@@ -51,6 +51,7 @@ def test_switching_sites(cluster, both):
     east, west = both
     mirror(east, west)
     with open_page('mirror-switches', cluster, east, west) as page:
+        page.names |= {'--topics orders': '--topics orders --quiet-for 1', '--deadline 30': '--deadline 3'}
         page.run('--dry-run', 'mirror reverse', 'mirror reverse')
         follow(east, west)
         producer = txn_wire.Producer(east.nodes, 'job')

@@ -50,7 +50,7 @@ def test_moving_replicas(site):
     site.add_broker(4)
     site.create_topic('orders', [[1, 2, 3]])
     site.admin('produce orders --batch-bytes 100000', input=('x' * 999 + '\n') * 5000)
-    with site.page('reassignment') as page:
+    with site.page('reassignment', {'--throttle 10MB': '--throttle 1kB'}) as page:
         page.run('partitions move')
         page.until('--status')
         page.run('--resume')
