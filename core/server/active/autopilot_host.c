@@ -131,6 +131,21 @@ static void decide_work(struct node_job *job)
     h->running->took_ms = (int32_t)((node_clock(h->node->opts.node) - began) / 1000);
 }
 
+static void dispose_work(struct node_job *job)
+{
+    free_decision(&LIST_ENTRY(job, struct autopilot_host, disposal)->retired);
+}
+
+// A decision holds its image. After the loss of a zone it is the last to hold a million former partitions,
+// and freeing those would pause the loop. The pool has one thread, so this job ends before the next decision
+// does.
+static void retire_last(struct autopilot_host *h)
+{
+    h->retired = h->last;
+    h->disposal = (struct node_job){.work = dispose_work};
+    node_pool_run(h->pool, &h->disposal);
+}
+
 static void decide_done(struct node_job *job)
 {
     static const struct controller_op_type type = {.name = "autopilot", .decide = apply, .reply = applied};
@@ -140,7 +155,7 @@ static void decide_done(struct node_job *job)
         free_decision(&h->running);
         return;
     }
-    free_decision(&h->last);
+    retire_last(h);
     h->last = h->running;
     h->running = NULL;
     autopilot_learn(&h->watch, h->last);
@@ -204,6 +219,7 @@ void autopilot_host_free(struct autopilot_host *h)
 {
     free_decision(&h->running);
     free_decision(&h->last);
+    free_decision(&h->retired);
     autopilot_watch_clear(&h->watch);
     mem_free(h);
 }

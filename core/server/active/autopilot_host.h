@@ -31,8 +31,10 @@ struct autopilot_host {
     struct autopilot_decision *running; // on the pool; NULL none
     leader_epoch running_term;          // in which that began
     struct node_job job;
-    struct autopilot_decision *last; // NULL before the first of this term
-    bool applying;                   // its operation is queued or in flight
+    struct autopilot_decision *last;    // NULL before the first of this term
+    struct autopilot_decision *retired; // the one before it, until `disposal` has freed it
+    struct node_job disposal;
+    bool applying; // its operation is queued or in flight
     struct voter_replacement voter;
 };
 
