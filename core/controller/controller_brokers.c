@@ -8,6 +8,7 @@
 #include "core/controller/controller_defaults.h"
 #include "core/controller/mirror/controller_mirrors.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/departures.h"
 #include "core/controller/moves/drain.h"
 #include "core/controller/former_dirs.h"
 #include "core/controller/moves/intent.h"
@@ -385,6 +386,10 @@ void controller_unregister_broker(struct controller *c, const struct kp_unregist
     else if (!b->fenced)
         no = controller__refuse(c, KE_INVALID_REQUEST,
                                 "Broker %d is still running: stop it before you unregister it.",
+                                in->broker_id);
+    else if (departure_outlasts_batch(c->image, b)) // nothing would take it out of the rest
+        no = controller__refuse(c, KE_REQUEST_TIMED_OUT,
+                                "Broker %d is still leaving its partitions: ask again in a moment.",
                                 in->broker_id);
     out->error_code = (int16_t)no.code;
     out->error_message = no.code == KE_NONE ? SLICE_LIT("") : no.text;

@@ -15,6 +15,7 @@
 #include "core/controller/autopilot/autopilot_state.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/demotion/demotions.h"
+#include "core/controller/departures.h"
 #include "core/controller/former_dirs.h"
 #include "core/controller/election_penalty.h"
 #include "core/controller/silent_brokers.h"
@@ -23,8 +24,7 @@
 #include "core/protocol/gen/broker_heartbeat_request.h"
 #include "core/protocol/gen/broker_heartbeat_response.h"
 
-#define EXPIRY_RECORDS                                                                                       \
-    4000 // further brokers wait for the next tick, so that a lost zone does not pause the loop
+#define EXPIRY_RECORDS 4000 // further brokers wait for the next tick, so that they do not pause the loop
 
 #define TAKE_OVER_US 2000000 // for a stopping broker to learn of a hand-over to it
 #define REJOIN_US 5000000 // for a demoted replica that lags; half of the time that Docker allows for a stop
@@ -157,6 +157,15 @@ static bool fence(struct controller *c, const struct image_broker *b, enum fence
         return false;
     controller__write_fence(c, b, reason, records);
     return true;
+}
+
+static void fence_failed(struct controller *c, const struct image_broker *b, enum fence_reason reason,
+                         bool exceeds_batch, struct record_list *records)
+{
+    if (exceeds_batch && departure_may_follow_fence(c->image, reason))
+        controller__write_fence(c, b, reason, records);
+    else
+        (void)fence(c, b, reason, records);
 }
 
 // The broker's own min.insync.replicas takes effect before it leads anything.
@@ -300,23 +309,22 @@ void controller_expire_sessions(struct controller *c, struct record_list *record
     struct image_broker before = {.id =
                                       -1}; // the last one looked at: where it was may be gone with its image
     const struct image_broker *b;
+    bool exceeds_batch = departures_exceed_batch(c);
     while (records->count + 1 < CONTROLLER_RECORDS_MAX &&
            (b = image_broker_next(c->image, &before)) != NULL) {
         before.id = b->id;
         // A fenced broker may have stayed in its ISRs (predecessor.h), where it keeps the ELR from leading.
-        bool blocks =
-            controller__elr_enabled(c->image) && image_set_count(c->image, IMAGE_SET_ISR, b->id) > 0;
-        bool is_leaving = b->fenced && b->fence_reason == FENCE_SILENT &&
-                          image_set_count(c->image, IMAGE_SET_ISR, b->id) > 0;
-        if (!is_leaving &&
-            ((b->fenced && !blocks) ||
-             controller_session_valid(c->sessions, b->id, b->epoch, c->now, c->opts->session_timeout_ms)))
+        bool blocks = controller__elr_enabled(c->image) &&
+                      image_set_count(c->image, IMAGE_SET_ISR, b->id) > 0 &&
+                      !broker_is_departing(c->image, b);
+        if ((b->fenced && !blocks) ||
+            controller_session_valid(c->sessions, b->id, b->epoch, c->now, c->opts->session_timeout_ms))
             continue;
         bool gone = controller_session_of(c->sessions, b->id, b->epoch)->gone;
         if (b->fenced)
             controller__remove_from_isrs(c, b->id, false, records);
         else
-            (void)fence(c, b, gone ? FENCE_PROCESS_GONE : FENCE_SESSION_EXPIRED, records);
+            fence_failed(c, b, gone ? FENCE_PROCESS_GONE : FENCE_SESSION_EXPIRED, exceeds_batch, records);
         if (records->count >= EXPIRY_RECORDS)
             break;
         controller__staged(c, &stage, records);
@@ -332,5 +340,5 @@ void controller_fence_gone_broker(struct controller *c, broker_id id, broker_epo
         return;
     controller_session_of(c->sessions, id, epoch)->gone = true;
     if (!b->fenced)
-        (void)fence(c, b, FENCE_PROCESS_GONE, records);
+        fence_failed(c, b, FENCE_PROCESS_GONE, departures_exceed_batch(c), records);
 }

@@ -175,11 +175,12 @@ static void find_successors(struct controller *c, enum image_set set, broker_id 
     }
 }
 
-int64_t election_penalty_survey(struct controller *c)
+// False: nothing has changed since the last survey began.
+static bool begin_survey(struct controller *c)
 {
     uint64_t digest = digest_inputs(c);
     if (digest == c->sessions->penalties_digest)
-        return 0;
+        return false;
     c->sessions->penalties_digest = digest;
     for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
         struct controller_session *s = session_of(c, b);
@@ -188,15 +189,31 @@ int64_t election_penalty_survey(struct controller *c)
     }
     each_broken_link(c, count_link);
     each_broken_link(c, blame_link);
+    return true;
+}
+
+// The brokers of a lost zone are named before the liveness check misses them, so all of them are blamed for a
+// moment. Their partitions are a whole cluster's, and one walk over those would outlast the election timeout.
+// So the survey pauses between brokers, and leaves out those that have meanwhile turned out to be down.
+int64_t election_penalty_survey(struct controller *c, int64_t *from)
+{
+    if (*from == 0 && !begin_survey(c))
+        return 0;
     int64_t visited = 0;
     for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
         const struct controller_session *s = session_of(c, b);
-        if (!s->blamed && s->full_dirs_count == 0)
+        bool blamed = s->blamed && link_end(c, b->id);
+        if (b->id < *from || (!blamed && s->full_dirs_count == 0))
             continue;
-        enum image_set set = s->blamed ? IMAGE_SET_REPLICA : IMAGE_SET_LEADER;
+        if (visited >= PENALTY_SURVEY_VISITS) {
+            *from = b->id;
+            return visited;
+        }
+        enum image_set set = blamed ? IMAGE_SET_REPLICA : IMAGE_SET_LEADER;
         find_successors(c, set, b->id);
         visited += image_set_count(c->image, set, b->id);
     }
+    *from = 0;
     return visited;
 }
 

@@ -12,6 +12,8 @@
 #include "core/controller/controller.h"
 #include "core/metadata/demotion.h"
 
+#define PENALTY_SURVEY_VISITS 5000 // partitions, after which a call of the survey takes no further broker
+
 struct partition_change;
 
 // From the least to the greatest.
@@ -31,10 +33,11 @@ void election_penalty_note_heartbeat(struct controller_session *session, const s
 enum election_penalty election_penalty_of(const struct partition_change *change, broker_id id);
 // Whether any broker reports something that can give it a penalty.
 bool election_penalty_is_in_question(struct controller *c);
-// Finds the leaders that have a successor with a lower penalty; call it before each round of reviews. Returns
-// how many partitions it visited: those of the brokers at fault, and none if nothing has changed since the
-// last call.
-int64_t election_penalty_survey(struct controller *c);
+// Finds the leaders that have a successor with a lower penalty; complete it before each round of reviews.
+// `*from` is the broker id at which it goes on: 0 to begin, and 0 again once it is complete. Returns how many
+// partitions it visited: those of the brokers at fault, and none if nothing has changed since the last
+// survey.
+int64_t election_penalty_survey(struct controller *c, int64_t *from);
 // Whether `b` should hand over partitions now. For a link, a successor must have been there at every call for
 // `patience_ms`, which outlasts the reports of a peer that was only paused.
 bool election_penalty_review(struct controller *c, const struct image_broker *b, uint32_t patience_ms);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include "core/base/broker_list.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/departures.h"
 #include "core/controller/election.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/release.h"
@@ -146,6 +147,29 @@ static void remove_last_follower(struct controller *c, broker_id id, struct brok
     }
 }
 
+// Retires the broker from the partitions of its `set` that can do without it. True: that was all of them.
+static bool leave_set(struct controller *c, enum image_set set, broker_id id, struct broker_list responsive,
+                      struct record_list *records)
+{
+    bool needed = false;
+    for (struct image_walk w = {0}; image_walk_next(c->image, set, id, &w);) {
+        if (records->count + 1 >= CONTROLLER_RECORDS_MAX)
+            return false;
+        if (w.partition->isr_count == 1) {
+            needed = true;
+            continue;
+        }
+        struct partition_change change;
+        partition_change__init(&change, c, w.topic, w.index, w.partition);
+        partition_change__retire(&change, id, false);
+        if (has_successor(&change, responsive))
+            (void)partition_change__finish(&change, records);
+        else
+            needed = true;
+    }
+    return !needed;
+}
+
 void controller_fence_silent_broker(struct controller *c, broker_id id, broker_epoch epoch,
                                     struct record_list *records)
 {
@@ -159,30 +183,14 @@ void controller_fence_silent_broker(struct controller *c, broker_id id, broker_e
         remove_last_follower(c, id, census.responsive, records);
         return;
     }
-    // The verdict is stored first if the rest takes several batches, whose pauses would restart the liveness
-    // check.
-    if (image_set_count(c->image, IMAGE_SET_ISR, id) + 1 >= CONTROLLER_RECORDS_MAX &&
-        release_cluster_can(c->image, CAPABILITY_LARGE_CLUSTERS, NULL) &&
-        !is_needed(c, id, census.responsive)) {
-        controller__write_fence(c, b, FENCE_SILENT, records);
-        return;
-    }
-    bool needed = false;
-    for (struct image_walk w = {0}; image_walk_next(c->image, IMAGE_SET_ISR, id, &w);) {
-        if (records->count + 1 >= CONTROLLER_RECORDS_MAX)
+    if (departures_exceed_batch(c)) {
+        if (departure_may_follow_fence(c->image, FENCE_SILENT) && !is_needed(c, id, census.responsive))
+            controller__write_fence(c, b, FENCE_SILENT, records);
+        else // its followers wait until the other silent brokers have had their turn
+            (void)leave_set(c, IMAGE_SET_LEADER, id, census.responsive, records);
+        if (records->count > 0)
             return;
-        if (w.partition->isr_count == 1) {
-            needed = true;
-            continue;
-        }
-        struct partition_change change;
-        partition_change__init(&change, c, w.topic, w.index, w.partition);
-        partition_change__retire(&change, id, false);
-        if (has_successor(&change, census.responsive))
-            (void)partition_change__finish(&change, records);
-        else
-            needed = true;
     }
-    if (!needed)
+    if (leave_set(c, IMAGE_SET_ISR, id, census.responsive, records))
         controller__write_fence(c, b, FENCE_SILENT, records);
 }

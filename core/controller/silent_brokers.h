@@ -27,9 +27,9 @@ bool silent_brokers_is_responsive(struct controller *c, const struct image_broke
 bool silent_brokers_suspected(struct controller *c);
 // The broker that confirms that `b` is silent; -1 if it is not.
 broker_id silent_broker_witness(struct controller *c, const struct image_broker *b);
-// Moves what can be moved off `b` if it is silent, and fences it if that was all. Call it again after a full
-// batch. A broker with more than a batch that no ISR needs is only fenced; controller_expire_sessions does
-// the rest.
+// Moves what can be moved off `b` if it is silent, and fences it if that was all. Call it again while `b` is
+// unfenced. Where the failed brokers need more than a batch, `b` is only fenced (departures.h), or, if an ISR
+// needs it, gives up its leaders first and its other places at a later call.
 void controller_fence_silent_broker(struct controller *c, broker_id id, broker_epoch epoch,
                                     struct record_list *records);
 

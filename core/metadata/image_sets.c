@@ -8,6 +8,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/metadata/set_union.h"
 
 #define ORDINAL_BITS 39 // the block of the highest index takes the other 25
 #define ORDINAL_MASK ((1ull << ORDINAL_BITS) - 1)
@@ -111,23 +112,30 @@ static void update_broker(const struct change *c, broker_id id)
             flip(&s->set[i], &s->count[i], c->key, c->bit, (after >> i) & 1);
 }
 
-static void update_brokers(const struct change *c, const struct image_partition *p)
+// The same for the brokers that `p` names, except the replicas of `done`.
+static void update_others(const struct change *c, const struct image_partition *p,
+                          const struct image_partition *done)
 {
     if (!p)
         return;
-    update_broker(c, p->leader);
+    if (!partition_has_replica(done, p->leader))
+        update_broker(c, p->leader);
     uint32_t count = (uint32_t)p->replicas_count + p->isr_count + p->removing_count + p->adding_count +
                      p->elr_count + p->last_elr_count;
     for (uint32_t i = 0; i < count; i++)
-        update_broker(c, p->ids[i]);
+        if (!partition_has_replica(done, p->ids[i]))
+            update_broker(c, p->ids[i]);
 }
 
 void sets__update(struct image *img, uint64_t ordinal, partition_id index,
                   const struct image_partition *before, const struct image_partition *after)
 {
     struct change c = {img, before, after, set_key(ordinal, index), set_bit(index)};
-    update_brokers(&c, before);
-    update_brokers(&c, after);
+    const struct image_partition *p = after ? after : before;
+    for (uint32_t i = 0; i < p->replicas_count; i++)
+        update_broker(&c, partition_replicas(p)[i]);
+    update_others(&c, before, p);
+    update_others(&c, after, p);
     broker_id was = before ? partition_preferred(before) : LEADER_NONE;
     broker_id is = after ? partition_preferred(after) : LEADER_NONE;
     if (was != is && before)
@@ -137,21 +145,32 @@ void sets__update(struct image *img, uint64_t ordinal, partition_id index,
     flip(&img->reassigning, &img->reassigning_count, c.key, c.bit, after && partition_reassigning(after));
 }
 
-static bool walk(const struct image *img, const struct imap *set, struct image_walk *w)
+static void enter_block(const struct image *img, uint64_t key, struct image_walk *w)
 {
-    if (w->rest == 0) {
-        w->rest = imap_next_word(set, w->next_key, &w->next_key);
-        if (w->rest == 0)
-            return false;
-        w->topic = imap_get(&img->topics, w->next_key & ORDINAL_MASK);
-        MUST(w->topic);
-        w->base = (partition_id)(w->next_key >> ORDINAL_BITS << BLOCK_BITS);
-        w->next_key++;
-    }
+    w->topic = imap_get(&img->topics, key & ORDINAL_MASK);
+    MUST(w->topic);
+    w->base = (partition_id)(key >> ORDINAL_BITS << BLOCK_BITS);
+    w->next_key = key + 1;
+}
+
+static void step_in_block(struct image_walk *w)
+{
     w->index = w->base + __builtin_ctzll(w->rest);
     w->rest &= w->rest - 1;
     w->partition = topic_partition(w->topic, w->index);
     MUST(w->partition);
+}
+
+static bool walk(const struct image *img, const struct imap *set, struct image_walk *w)
+{
+    if (w->rest == 0) {
+        uint64_t key;
+        w->rest = imap_next_word(set, w->next_key, &key);
+        if (w->rest == 0)
+            return false;
+        enter_block(img, key, w);
+    }
+    step_in_block(w);
     return true;
 }
 
@@ -164,6 +183,56 @@ bool image_walk_next(const struct image *img, enum image_set set, broker_id brok
 bool image_walk_reassigning(const struct image *img, struct image_walk *w)
 {
     return walk(img, &img->reassigning, w);
+}
+
+// One broker's set in a union, at the first of its words that the walk has not taken.
+struct set_member {
+    const struct imap *set;
+    uint64_t key; // UINT64_MAX at the end
+    uint64_t word;
+};
+
+static void seek(struct set_member *m, uint64_t key_min)
+{
+    m->word = imap_next_word(m->set, key_min, &m->key);
+    if (m->word == 0)
+        m->key = UINT64_MAX;
+}
+
+struct set_union set_union_of(const struct image *img, enum image_set set, struct broker_list brokers,
+                              struct arena *arena)
+{
+    struct set_union u = {.image = img,
+                          .members = arena_alloc(arena, ((size_t)brokers.count + 1) * sizeof *u.members)};
+    for (int32_t i = 0; i < brokers.count; i++) {
+        const struct broker_sets *s = imap_get(&img->sets, broker_key(brokers.ids[i]));
+        if (!s)
+            continue;
+        u.members[u.members_count].set = &s->set[set];
+        seek(&u.members[u.members_count++], 0);
+    }
+    return u;
+}
+
+bool set_union_next(struct set_union *u)
+{
+    if (u->at.rest == 0) {
+        struct set_member *end = u->members + u->members_count;
+        uint64_t key = UINT64_MAX;
+        for (const struct set_member *m = u->members; m < end; m++)
+            key = m->key < key ? m->key : key;
+        if (key == UINT64_MAX)
+            return false;
+        for (struct set_member *m = u->members; m < end; m++) {
+            if (m->key != key)
+                continue;
+            u->at.rest |= m->word;
+            seek(m, key + 1);
+        }
+        enter_block(u->image, key, &u->at);
+    }
+    step_in_block(&u->at);
+    return true;
 }
 
 int64_t image_set_count(const struct image *img, enum image_set set, broker_id broker)

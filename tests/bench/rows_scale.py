@@ -26,13 +26,15 @@ FIGURES = [(key, label, -1) for key, label in {
     'few_mb_per_s': 'idle MB/s, 6 brokers', 'idle_mb_per_s': 'idle MB/s', 'few_mib': 'MiB of a broker among 6', 'broker_mib': 'MiB of a broker',
     'memory_growth': 'memory, many / few', 'connections': 'idle connections', 'busy_connections': 'connections after writes',
     'console_s': 'to open the console s', 'drain_plan_s': "a drain's plan s", 'plan_turn_ms': 'longest turn meanwhile ms',
-    'zone_s': 'to fence a zone s', 'zone_turn_ms': 'longest turn while fencing ms', 'change_s': 'change of controller s',
+    'zone_leaders_s': "to move a lost zone's leaders s", 'zone_s': 'until it has left its ISRs s', 'zone_cpu_s': "the loop's CPU for that s",
+    'zone_turn_ms': 'longest turn meanwhile, zone ms', 'change_s': 'change of controller s',
     'stray_elections': 'needless elections', 'stray_fencings': 'needless fencings', 'controller_mib': 'MiB of the controller',
     'small_turn_ms': 'longest idle turn, small ms', 'turn_ms': 'longest idle turn ms', 'turn_growth': 'longest turn, large / small',
     'small_fence_s': 'to fence, small s', 'fence_s': 'to fence s', 'fence_growth': 'to fence, large / small'}.items()]
 LIMITS = [('C1', 'idle_mb_per_s', 'C1 idle MB/s', 1), ('C1', 'memory_growth', 'C1 memory among 60 / among 6', 2),
           ('C1', 'connections', 'C1 idle connections', 7500), ('C2', 'stray_elections', 'C2 needless elections', 0),
-          ('C2', 'stray_fencings', 'C2 needless fencings', 0), ('C3', 'turn_growth', 'C3 longest turn, 200,000 / 20,000 partitions', 2),
+          ('C2', 'stray_fencings', 'C2 needless fencings', 0), ('C2', 'zone_s', 'C2 s until a lost zone has left its ISRs', 60),
+          ('C2', 'zone_turn_ms', 'C2 longest turn meanwhile ms', 500), ('C3', 'turn_growth', 'C3 longest turn, 200,000 / 20,000 partitions', 2),
           ('C4', 'fence_growth', 'C4 time to fence, 360,000 / 36,000 partitions', 3)]
 
 Figures = dict[str, float]
@@ -93,9 +95,14 @@ def scripted_brokers(short: bool) -> Figures:
                 kraft.admin(f'{HOST}:{brokers.active().controller_port}', 'brokers', 'drain', str(brokers.ids[0]), '--dry-run', timeout=300)
             figures['plan_turn_ms'] = max(turns)
             zone = set(brokers.ids[2::large.ZONES])
+            clock = large.loop_clock(brokers.active())
+            cpu_ns = int(clock.read_text().split()[0])
             with large.turns(brokers.active()) as turns, timed(figures, 'zone_s'):
-                brokers.freeze(zone)
-                kraft.wait_for('a fenced zone', lambda: zone <= large.fencings(controllers).keys(), 300, 0.1)
+                with timed(figures, 'zone_leaders_s'):
+                    brokers.freeze(zone)
+                    kraft.wait_for('a zone without leaders', lambda: zone <= large.departed(controllers)[0], 300, 0.25)
+                kraft.wait_for('a zone outside the ISRs', lambda: zone <= large.departed(controllers)[1], 300, 0.25)
+            figures['zone_cpu_s'] = (int(clock.read_text().split()[0]) - cpu_ns) / 1e9
             time.sleep(5)
             old = brokers.active()
             figures |= {'zone_turn_ms': max(turns), 'stray_elections': brokers.term - term, 'controller_mib': old.memory_kib()[1] / 1024}

@@ -116,6 +116,16 @@ def fencings(controllers: list[kraft.Node]) -> dict[int, str]:
     return {int(broker): reason for broker, reason in re.findall(r'\bfenced a broker.* broker=(\d+) .*?reason=(\w+)', log)}
 
 
+def departed(controllers: list[kraft.Node]) -> tuple[set[int], set[int]]:
+    """The fenced brokers that lead nothing any more, and those that are in no ISR either, from the logs."""
+    log = ''.join(pathlib.Path(node.log_path).read_text() for node in controllers)
+
+    def brokers(pattern: str) -> set[int]:
+        return {int(broker) for broker in re.findall(pattern, log)}
+    out = brokers(r': fenced a broker broker=(\d+) (?!.*partitions_waiting)') | brokers(r'left its last ISR broker=(\d+)')
+    return out | brokers(r': fenced a broker broker=(\d+) .*leaders_waiting=0 ') | brokers(r'its last leadership broker=(\d+)'), out
+
+
 class Scripted:
     """Brokers that register, send heartbeats and answer liveness checks, all from one thread. They fetch and store nothing."""
 

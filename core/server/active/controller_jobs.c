@@ -116,6 +116,7 @@ static const struct controller_job jobs[] = {
     {"forget retired controllers", IF_IDLE, .decide_with_node = retired_controllers_forget},
     {"sweep the history", IF_IDLE, .decide_with_node = sweep_history},
     {"note changes of the quorum", IF_IDLE, .decide_with_node = controller_node_watch_voters},
+    {"remove departing brokers", EACH_TICK, .run = controller_node_continue_departures},
     {"switch mirrors, or move replicas, or grow topics", EACH_TICK, .run = controller_node_move_replicas},
     {"demote slow brokers", EACH_TICK, .run = controller_node_review_latency},
     {"run the autopilot, and replace voters", EACH_TICK, .run = autopilot_host_tick},

@@ -30,6 +30,7 @@ void controller_node_activated(struct controller_node *cn)
     log_info(cn->opts.log, "controller", "this node is the active controller", "epoch=%d offset=%lld",
              quorum_term(cn->quorum), (long long)image_offset(cn->committed));
     controller_node_fence_gone_brokers(cn);
+    controller_node_continue_departures(cn);
 }
 
 static void resign(struct controller_node *cn)
@@ -186,6 +187,7 @@ static void image_hook(void *data, struct image *image, log_offset end_offset, l
         image_unref(cn->latest);
         cn->latest = image_ref(image);
     }
+    controller_node_continue_departures(cn);
     controller_node_move_replicas(cn);
     if (cn->state == CONTROLLER_SERVING && cn->quorum) { // a broker can come and go between two ticks
         struct autopilot_host *pilot = autopilot_host_of(cn);

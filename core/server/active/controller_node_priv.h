@@ -12,9 +12,10 @@
 #define CONTROLLER_BATCH_BYTES (1024 * 1024) // a batch is proposed when it has this much: one Raft message
 #define CONTROLLER_OUTSTANDING_BYTES (1024 * 1024) // above this much in flight the queue waits
 #define CONTROLLER_TURN_RECORDS 4000 // no further operation is decided in a turn, so that Raft is served
-#define CONTROLLER_TICK_MS 250       // sessions are looked at this often: a fraction of the shortest timeout
-#define CONTROLLER_PAUSE_MS 1000     // a longer gap between ticks is a pause of the controller itself
-#define CONTROLLER_JOBS 17           // rows of the table in controller_jobs.c
+#define CONTROLLER_YIELD_MS 1    // between the parts of a long walk, in which the loop serves its connections
+#define CONTROLLER_TICK_MS 250   // sessions are looked at this often: a fraction of the shortest timeout
+#define CONTROLLER_PAUSE_MS 1000 // a longer gap between ticks is a pause of the controller itself
+#define CONTROLLER_JOBS 18       // rows of the table in controller_jobs.c
 #define CONTROLLER_OBSERVER_FORGET_MS                                                                        \
     300000                             // an observer that has not fetched for so long is no longer listed
 #define CONTROLLER_TWIN_CALLS 3        // they come once a second
@@ -85,10 +86,13 @@ struct controller_node {
     struct list held_calls;                    // their RollCall requests
     struct node_timer penalty_timer;           // reviews the leaders while a broker may have a penalty
     unsigned penalty_ops;                      // hand-overs that are queued or in flight
+    int64_t penalty_survey_from;               // see election_penalty_survey
+    bool departure_queued;                     // a step of the departures is queued or in flight
     bool demoting;                             // an operation for demotions is queued or in flight
     struct node_timer silence_timer;           // polls the liveness check while a broker is suspected
     unsigned silence_ops;                      // fencings of silent brokers that are queued or in flight
-    mono_us silence_next;                      // no further ones before
+    int64_t silence_from;                      // broker id at which their round goes on; 0: it has ended
+    mono_us silence_next;                      // no further round before
     struct node_timer reach_timer;             // reviews who can connect
     mono_us ticked;                            // when `tick` last fired
     struct list waiters;                       // parked fetches
@@ -107,7 +111,7 @@ struct controller_node {
     bool stopping;       // shutdown has begun
 };
 
-extern const struct controller_op_type controller_op_activate;
+extern const struct controller_op_type controller_op_activate, controller_op_departure;
 
 void controller_node_process(struct controller_node *cn); // works the queue off; at the end of a turn
 // An operation that no request has asked for: `size` zeroed bytes that begin with it. Its `reply` frees it.
@@ -121,6 +125,7 @@ void controller_node_activate(
 void controller_node_fence(struct controller_node *cn, broker_id id,
                            broker_epoch epoch);                 // queues the fencing of a gone broker
 void controller_node_move_replicas(struct controller_node *cn); // queues a step of the move plan, if any
+void controller_node_continue_departures(struct controller_node *cn); // queues their next step, if any
 void controller_node_fail_list(struct list *ops, enum kafka_error error);
 void controller_node_activated(struct controller_node *cn); // the first records of the term are committed
 // Logs the unclean elections among records that lead from `latest` to `after`.

@@ -45,14 +45,20 @@ static void submit(struct controller_node *cn, const struct image_broker *b)
 static void review_cb(struct node_timer *t)
 {
     struct controller_node *cn = LIST_ENTRY(t, struct controller_node, penalty_timer);
-    if (cn->state != CONTROLLER_SERVING)
+    if (cn->state != CONTROLLER_SERVING) {
+        cn->penalty_survey_from = 0;
         return;
+    }
     struct controller c;
     controller_node_context(cn, NULL, &c);
     c.image = cn->latest;
     bool busy = cn->penalty_ops > 0;
     if (!busy)
-        (void)election_penalty_survey(&c);
+        (void)election_penalty_survey(&c, &cn->penalty_survey_from);
+    if (cn->penalty_survey_from > 0) {
+        node_timer_start(cn->opts.loop, t, CONTROLLER_YIELD_MS);
+        return;
+    }
     for (const struct image_broker *b = NULL; !busy && (b = image_broker_next(c.image, b)) != NULL;)
         if (election_penalty_review(&c, b, cn->opts.quick_fencing_ms))
             submit(cn, b);

@@ -6,16 +6,15 @@
 #include "core/server/active/controller_node_priv.h"
 #include "core/server/active/controller_liveness_check.h"
 
+#define VISITS_MAX 30000 // partitions of the silent brokers that are queued together
+
 struct silence_op {
     struct controller_op op; // first member
     broker_id broker;        // the silent one
     broker_epoch epoch;      // its registration
     broker_id witness;       // who else misses it
     uint32_t left;           // ISRs that it leaves, if it stays unfenced
-    bool fills_batch;        // so the brokers after it wait for its commit
 };
-
-static bool submit_batch(struct controller_node *cn, broker_id after);
 
 static void decide(struct controller_op *op, struct controller *c, struct record_list *records)
 {
@@ -34,15 +33,15 @@ static void reply(struct controller_op *op)
                  "broker=%d epoch=%lld reason=silent witness=%d partitions=%u partitions_waiting=%lld",
                  s->broker, (long long)s->epoch, s->witness, s->left,
                  (long long)image_set_count(cn->committed, IMAGE_SET_ISR, s->broker));
-    bool cut_short = s->left + 1 >= CONTROLLER_RECORDS_MAX;
-    if (op->committed && s->fills_batch && cn->state == CONTROLLER_SERVING && !cn->stopping)
-        (void)submit_batch(cn, cut_short ? s->broker - 1 : s->broker);
-    cn->silence_ops--;
+    if (op->committed && s->left + 1 >= CONTROLLER_RECORDS_MAX) // it was cut short
+        cn->silence_next = 0;
+    bool goes_on = cn->silence_from > 0 || cn->silence_next == 0;
+    if (--cn->silence_ops == 0 && goes_on && !cn->stopping)
+        node_timer_start(cn->opts.loop, &cn->silence_timer, CONTROLLER_YIELD_MS);
     controller_op_free(op);
 }
 
-static void submit(struct controller_node *cn, const struct image_broker *b, broker_id witness,
-                   bool fills_batch)
+static void submit(struct controller_node *cn, const struct image_broker *b, broker_id witness)
 {
     static const struct controller_op_type type = {
         .name = "fence a silent broker", .decide = decide, .reply = reply};
@@ -50,28 +49,28 @@ static void submit(struct controller_node *cn, const struct image_broker *b, bro
     s->broker = b->id;
     s->epoch = b->epoch;
     s->witness = witness;
-    s->fills_batch = fills_batch;
     cn->silence_ops++;
     controller_node_submit(cn, &s->op);
 }
 
-// Queues silent brokers with higher ids than `after`, but only about a batch of records, so that heartbeats
-// are served while a whole zone is fenced. False: there are none.
-static bool submit_batch(struct controller_node *cn, broker_id after)
+// Each verdict walks its broker's partitions, even if it writes nothing. A whole zone in one turn would keep
+// Raft and the heartbeats waiting, so a round queues a few brokers at a time. False: there are none.
+static bool submit_some(struct controller_node *cn, struct controller *c)
 {
-    struct controller c;
-    controller_node_context(cn, NULL, &c);
-    c.image = cn->latest;
-    int64_t records = 0;
-    for (const struct image_broker *b = NULL;
-         records < CONTROLLER_RECORDS_MAX && (b = image_broker_next(c.image, b)) != NULL;) {
-        broker_id witness = b->id > after ? silent_broker_witness(&c, b) : -1;
+    int64_t visits = 0, from = cn->silence_from;
+    cn->silence_from = 0;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
+        broker_id witness = b->id >= from ? silent_broker_witness(c, b) : -1;
         if (witness < 0)
             continue;
-        records += 1 + image_set_count(c.image, IMAGE_SET_ISR, b->id);
-        submit(cn, b, witness, records >= CONTROLLER_RECORDS_MAX);
+        if (visits >= VISITS_MAX) {
+            cn->silence_from = b->id;
+            break;
+        }
+        visits += 1 + image_set_count(c->image, IMAGE_SET_ISR, b->id);
+        submit(cn, b, witness);
     }
-    return records > 0;
+    return visits > 0;
 }
 
 static enum node_liveness call_broker(struct controller_node *cn, const struct image_broker *b)
@@ -98,19 +97,23 @@ static void check_liveness(struct controller_node *cn, bool suspected, mono_us n
 static void poll_cb(struct node_timer *t)
 {
     struct controller_node *cn = LIST_ENTRY(t, struct controller_node, silence_timer);
-    if (cn->state != CONTROLLER_SERVING)
+    if (cn->state != CONTROLLER_SERVING) {
+        cn->silence_from = 0;
         return;
+    }
     struct controller c;
     controller_node_context(cn, NULL, &c);
     c.image = cn->latest;
     bool suspected = silent_brokers_suspected(&c);
     check_liveness(cn, suspected, c.now);
-    if (!suspected)
+    if (!suspected) {
+        cn->silence_from = 0;
         return;
+    }
     node_timer_start(cn->opts.loop, t, cn->opts.quick_fencing_ms / LIVENESS_CHECK_POLLS_PER_TIMEOUT);
-    if (cn->silence_ops > 0 || c.now < cn->silence_next)
+    if (cn->silence_ops > 0 || (cn->silence_from == 0 && c.now < cn->silence_next))
         return;
-    if (submit_batch(cn, -1)) // a broker that has to stay unfenced costs a walk over its partitions each time
+    if (submit_some(cn, &c)) // a broker that has to stay unfenced costs a walk over its partitions each time
         cn->silence_next = c.now + (mono_us)cn->opts.quick_fencing_ms * 1000 / 2;
 }
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // One log line for every fencing, with its reason and its cost, and one for every return.
+#include "core/controller/departures.h"
 #include "core/metadata/fence_reason.h"
 #include "core/server/active/controller_node_priv.h"
 
@@ -29,8 +30,8 @@ static void log_fencing(struct controller_node *cn, const struct image *after, c
                  b->id, (long long)b->epoch, fence_reason_name(reason));
         return;
     }
-    struct leader_moves moves = count_moves(cn->latest, after, b->id);
     if (reason == FENCE_RESTARTED) { // the session is that of the new process by now
+        struct leader_moves moves = count_moves(cn->latest, after, b->id);
         log_warn(cn->opts.log, "controller", "fenced a broker",
                  "broker=%d epoch=%lld reason=%s leaders_moved=%u partitions_offline=%u", b->id,
                  (long long)b->epoch, fence_reason_name(reason), moves.moved, moves.offline);
@@ -38,6 +39,17 @@ static void log_fencing(struct controller_node *cn, const struct image *after, c
     }
     mono_us now = node_now(cn->opts.loop),
             heard = controller_session_of(&cn->sessions, b->id, b->epoch)->heard;
+    if (broker_is_departing(after, image_broker(after, b->id))) {
+        log_warn(cn->opts.log, "controller", "fenced a broker",
+                 "broker=%d epoch=%lld reason=%s last_heartbeat_ms=%llu leaders_moved=0 partitions_offline=0 "
+                 "leaders_waiting=%lld partitions_waiting=%lld",
+                 b->id, (long long)b->epoch, fence_reason_name(reason),
+                 (unsigned long long)(now - heard) / 1000,
+                 (long long)image_set_count(after, IMAGE_SET_LEADER, b->id),
+                 (long long)image_set_count(after, IMAGE_SET_ISR, b->id));
+        return;
+    }
+    struct leader_moves moves = count_moves(cn->latest, after, b->id);
     log_warn(cn->opts.log, "controller", "fenced a broker",
              "broker=%d epoch=%lld reason=%s last_heartbeat_ms=%llu leaders_moved=%u partitions_offline=%u",
              b->id, (long long)b->epoch, fence_reason_name(reason), (unsigned long long)(now - heard) / 1000,

@@ -4,6 +4,7 @@ server_sources += files(
   'change_audit.c',
   'change_timeline.c',
   'controller_demotion.c',
+  'controller_departures.c',
   'controller_penalties.c',
   'controller_jobs.c',
   'controller_mover.c',

@@ -3,6 +3,7 @@
 #include "core/server/active/removal_log.h"
 
 #include "core/base/hmap.h"
+#include "core/controller/departures.h"
 #include "core/controller/forced_removal.h"
 #include "core/server/active/controller_node_priv.h"
 #include "core/server/request/request.h"
@@ -14,22 +15,38 @@ struct tally {
     unsigned partitions[FORCED_REMOVAL_COUNT]; // by reason
 };
 
-static struct tally *tally_of(struct tally **first, broker_id id, struct arena *arena)
+static struct tally *tally_of(struct hmap *by_id, struct tally **first, broker_id id, struct arena *arena)
 {
-    for (struct tally *t = *first; t; t = t->next)
-        if (t->id == id)
-            return t;
+    struct tally *t = hmap_get_u64(by_id, (uint32_t)id);
+    if (t)
+        return t;
     *first = arena_dup(arena, &(struct tally){.next = *first, .id = id}, sizeof **first);
+    (void)hmap_put_u64(by_id, (uint32_t)id, *first);
     return *first;
 }
 
-static void report(struct controller_node *cn, const struct image_broker *b, const struct tally *t,
-                   enum forced_removal reason)
+static void log_removal(struct controller_node *cn, const struct tally *t, enum forced_removal reason)
 {
     bool planned = reason == FORCED_SHUTDOWN || reason == FORCED_REASSIGNED;
     log_write(cn->opts.log, planned ? LOG_LEVEL_INFO : LOG_LEVEL_WARN, "controller",
               "removed a broker from ISRs", "broker=%d reason=%s partitions=%u", t->id,
               forced_removal_name(reason), t->partitions[reason]);
+}
+
+// Each of hundreds of steps concerns every broker of a lost zone, so only the ends of a departure are logged.
+static void log_departure(struct controller_node *cn, const struct image *after, broker_id id)
+{
+    if (image_set_count(cn->latest, IMAGE_SET_LEADER, id) > 0 &&
+        image_set_count(after, IMAGE_SET_LEADER, id) == 0)
+        log_info(cn->opts.log, "controller", "a fenced broker has given up its last leadership", "broker=%d",
+                 id);
+    if (image_set_count(after, IMAGE_SET_ISR, id) == 0)
+        log_info(cn->opts.log, "controller", "a fenced broker has left its last ISR", "broker=%d", id);
+}
+
+static void count_removal(struct controller_node *cn, const struct image_broker *b, const struct tally *t,
+                          enum forced_removal reason)
+{
     if (cn->stats)
         metric_add_owned(&cn->stats->isr_removals[reason], t->partitions[reason]);
     if (b && reason != FORCED_REASSIGNED)
@@ -41,7 +58,8 @@ void controller_node_log_removals(struct controller_node *cn, const struct image
                                   const struct controller_op *op, const struct record_list *records)
 {
     struct tally *tallies = NULL;
-    struct hmap seen;
+    struct hmap seen, by_id;
+    hmap_init(&by_id, HMAP_U64);
     hmap_init(&seen, HMAP_U64);
     struct removal_evidence e = {.api = (int16_t)(op->rq ? op->rq->api_key : -1),
                                  .cut_short = records->count + 1 >= CONTROLLER_RECORDS_MAX};
@@ -61,14 +79,24 @@ void controller_node_log_removals(struct controller_node *cn, const struct image
             if (partition_in_isr(e.partition, e.id))
                 continue;
             enum forced_removal reason = forced_removal_of(&e);
-            tally_of(&tallies, e.id, op->arena)->partitions[reason]++;
+            tally_of(&by_id, &tallies, e.id, op->arena)->partitions[reason]++;
             forced_removals_note(&cn->sessions.removals, r->topic_id, r->partition_id, e.id, reason,
                                  node_now(cn->opts.loop));
         }
     }
     hmap_fini(&seen);
-    for (const struct tally *t = tallies; t; t = t->next)
-        for (enum forced_removal reason = FORCED_NONE + 1; reason < FORCED_REMOVAL_COUNT; reason++)
-            if (t->partitions[reason] > 0)
-                report(cn, image_broker(after, t->id), t, reason);
+    hmap_fini(&by_id);
+    for (const struct tally *t = tallies; t; t = t->next) {
+        bool departs = op->type == &controller_op_departure &&
+                       broker_is_departing(cn->latest, image_broker(cn->latest, t->id));
+        if (departs)
+            log_departure(cn, after, t->id);
+        for (enum forced_removal reason = FORCED_NONE + 1; reason < FORCED_REMOVAL_COUNT; reason++) {
+            if (t->partitions[reason] == 0)
+                continue;
+            if (!departs)
+                log_removal(cn, t, reason);
+            count_removal(cn, image_broker(after, t->id), t, reason);
+        }
+    }
 }

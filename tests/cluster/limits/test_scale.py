@@ -72,6 +72,9 @@ def test_a_zone_of_more_than_32_brokers_is_fenced_before_its_sessions_expire(scr
     zone = scripted.ids[::large.ZONES]
     scripted.freeze(zone)
     monitoring.until('a fenced zone', lambda: large.fencings(scripted.controllers) == dict.fromkeys(zone, 'silent'))
+    monitoring.until('its last step', lambda: large.departed(scripted.controllers) == (set(zone), set(zone)))
+    node = scripted.active()
+    monitoring.until('one removal from each ISR', lambda: sum(monitoring.Metrics(node).values('kraft_isr_removals_total', reason='fenced')) == 25_000)
 
 
 def test_only_an_inherited_config_renews_the_rules_of_topics():

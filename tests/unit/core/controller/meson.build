@@ -14,6 +14,7 @@ groups = [
   'elections',
   'forced_removal',
   'demotion',
+  'departures',
   'election_penalty',
   'lockout',
   'given_up',

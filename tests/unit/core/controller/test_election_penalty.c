@@ -60,7 +60,7 @@ static void report(struct cluster *k, struct reports reports)
 
 static void review(struct cluster *k)
 {
-    (void)election_penalty_survey(cluster_op(k));
+    (void)election_penalty_survey(cluster_op(k), &(int64_t){0});
     for (broker_id id = 1; id <= BROKERS; id++) {
         if (election_penalty_review(cluster_op(k), image_broker(k->img, id), PATIENCE_MS))
             election_penalty_hand_over(&k->c, id, &k->records);
@@ -204,14 +204,14 @@ static void a_survey_visits_the_partitions_of_the_broker_at_fault_once(void **st
     cluster_create_on(&k, "elsewhere", (int32_t[]){1, 2}, 2);
     for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
         report(&k, faults[i]);
-        assert_int_equal(election_penalty_survey(cluster_op(&k)), 1);
+        assert_int_equal(election_penalty_survey(cluster_op(&k), &(int64_t){0}), 1);
         report(&k, faults[i]);
-        assert_int_equal(election_penalty_survey(cluster_op(&k)), 0);
+        assert_int_equal(election_penalty_survey(cluster_op(&k), &(int64_t){0}), 0);
         set_liveness(&k, 3, NODE_LIVENESS_ASKED);
-        assert_int_equal(election_penalty_survey(cluster_op(&k)), 0);
+        assert_int_equal(election_penalty_survey(cluster_op(&k), &(int64_t){0}), 0);
         set_liveness(&k, 3, NODE_LIVENESS_UNKNOWN); // forgotten by the liveness check
         k.c.now += k.opts.session_timeout_ms * 1000ULL;
-        assert_int_equal(election_penalty_survey(cluster_op(&k)), 0);
+        assert_int_equal(election_penalty_survey(cluster_op(&k), &(int64_t){0}), 0);
     }
     cluster_fini(&k);
 }

@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "core/controller/departures.h"
 #include "core/controller/loss/controller_losses.h"
 #include "core/metadata/private_state.h"
 #include "core/protocol/gen/confirm_losses_request.h"
@@ -305,8 +306,12 @@ static void more_losses_than_fit_into_a_batch_are_all_stored_and_confirmed(void 
     assert_int_equal(cluster_create(k, "a", HALF, 3), KE_NONE);
     assert_int_equal(cluster_create(k, "b", HALF, 3), KE_NONE);
     for (broker_id id = 1; id <= 3; id++)
-        while (image_set_count(k->img, IMAGE_SET_LEADER, id) > 0 || !image_broker(k->img, id)->fenced)
+        while (image_set_count(k->img, IMAGE_SET_LEADER, id) > 0 || !image_broker(k->img, id)->fenced ||
+               departures_pending(k->img)) {
             cluster_gone(k, id);
+            departures_step(cluster_op(k), &k->records);
+            cluster_commit(k);
+        }
     k->opts.unclean_election = true;
     restart_whole(1);
     for (int i = 0; i < 3; i++) {

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "core/base/bytes.h"
+#include "core/controller/departures.h"
 #include "core/controller/silent_brokers.h"
 #include "core/metadata/fence_reason.h"
 #include "core/protocol/kraft_tags.h"
@@ -235,11 +236,11 @@ static void a_large_broker_is_fenced_at_once_and_loses_its_leaders_first(void **
     assert_int_equal(decide(k, 3), 1);
     assert_true(image_broker(k->img, 3)->fenced);
     controller_sessions_reset(&k->sessions, k->c.now);
-    for (int batch = 0; batch < 2; batch++) {
+    for (int batch = 0; batch < 5; batch++) { // the first two for its leaders
         assert_true(image_set_count(k->img, IMAGE_SET_ISR, 3) > 0);
-        controller_expire_sessions(cluster_op(k), &k->records);
+        departures_step(cluster_op(k), &k->records);
         cluster_commit(k);
-        assert_int_equal(image_set_count(k->img, IMAGE_SET_LEADER, 3), 0);
+        assert_true(batch == 0 || image_set_count(k->img, IMAGE_SET_LEADER, 3) == 0);
     }
     assert_int_equal(image_set_count(k->img, IMAGE_SET_ISR, 3), 0);
 }
