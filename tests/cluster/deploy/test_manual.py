@@ -160,6 +160,10 @@ def test_the_guide_names_no_source_file():
     assert found_in_guide(r'\b\w+\.[ch]\b(?!\.)|\btest_\w+\.py') == []
 
 
+def test_a_link_of_the_guide_names_its_subject():
+    assert found_in_guide(r'(?i)\[(?:the )?(?:reference|here|this)\]') == []
+
+
 def test_the_guide_names_no_benchmark_row():
     codes = set(re.findall(r'\b[A-Z]\d{1,2}[a-z]?\b', (TOP / 'tests/bench/README.md').read_text())) - {'S3'}  # also the object store
     assert len(codes) > 50
