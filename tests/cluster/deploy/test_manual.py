@@ -88,14 +88,15 @@ def test_the_forwarding_pages_are_generated_and_lead_to_the_manual(shipped):
 
 @pytest.mark.parametrize('release', releases.RELEASES, ids=lambda release: release.name)
 def test_every_path_that_a_release_prints_leads_somewhere(shipped, release):
-    """Pages of the source tree and its setup script name the manual of their own tree, so they are left out."""
+    """C comments, pages of the source tree and its setup script name the manual of their own tree, so they are left out."""
     folders = ['core', 'deploy', 'net', 'raft', 'storage', 'tools', ':!*.md', ':!deploy/setup.sh', ':!tools/generate', ':!tools/site']
     found = subprocess.run(['git', '-C', TOP, 'grep', '-hF', '.md', release.commit, '--', *folders], capture_output=True, text=True, check=False)
     if found.returncode > 1:
         pytest.skip(f'commit {release.commit} is not in this checkout')
-    named = set(re.findall(r'\bdocs/([\w/-]+\.md)#?([\w-]*)', found.stdout))
+    source = re.sub(r'(?m)(?:^| )// .*', '', found.stdout)
+    named = set(re.findall(r'\bdocs/([\w/-]+\.md)#?([\w-]*)', source))
     assert named
-    assert [link for link in named | set(pages_without_folder(found.stdout)) if not is_in(shipped, *link)] == []
+    assert [link for link in named | set(pages_without_folder(source)) if not is_in(shipped, *link)] == []
 
 
 def test_the_pages_that_the_source_names_exist():
