@@ -300,7 +300,8 @@ BUGS = [
     # Transactions
     Bug('open-transaction-is-read', 'storage/log/log_txn.c', 'first >= 0 && first < high_watermark', 'first > high_watermark', TRANSACTIONS),
     Bug('aborted-list-ends-early', 'storage/log/log_txn.c', 'e->last_stable >= a->to', 'e->last_offset >= a->to', TRANSACTIONS),
-    Bug('offsets-left-out-of-commit', 'core/group/offset_requests.c', 'marker->producer_id, marker->commit', 'marker->producer_id, false', TRANSACTIONS),
+    Bug('offsets-left-out-of-commit', 'core/group/offset_requests.c', 'offsets_end_transaction(s, marker->producer_id, marker->commit',
+        'offsets_end_transaction(s, marker->producer_id, false', TRANSACTIONS),
     Bug('transaction-stored-without-start', 'core/txn/state.c', '.transaction_start_timestamp_ms = t->started_at,', '', TRANSACTIONS),
     Bug('late-commit-is-fatal', 'core/txn/requests.c', 'is_late_commit = commit && p->bumps_epoch;', 'is_late_commit = false;', LAST_EPOCHS),
     Bug('replaced-producer-id-is-unknown', 'core/txn/requests.c', ' || missed_bump(t, p));', ');', TXN_COORDINATOR),

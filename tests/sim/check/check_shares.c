@@ -237,12 +237,14 @@ static bool may_have_accepted(const struct job *j, uint64_t value)
 // A letter names only an offset, at which the site may have had another record.
 static bool may_have_letter(const struct job *j, uint64_t value)
 {
+    if (!j->has_letter)
+        return false;
     bool got_it = false, got_another = false;
     for (const struct job *era = j; era; era = era->earlier) {
         got_it |= era->last && era->last->value == value;
         got_another |= era->last && era->last->value != value;
     }
-    return j->has_letter && (got_it || !got_another);
+    return got_it || !got_another;
 }
 
 static bool has_lost_share_state(struct sim *s)
