@@ -91,10 +91,13 @@ static bool forbids_pipeline(const struct fetcher *f)
            node_timer_running(&f->catch_up.rest);
 }
 
+// A busy synced partition is on the disk whenever the line is idle, so another lane could never take it, and
+// the pipeline would end for nothing again and again.
 static bool needs_idle_line(const struct fetcher *f)
 {
-    return asks_for_offsets(f) || fetcher__has(f, FOLLOWED_CROSSING) ||
-           (f->owner->has_surplus && fetcher__has(f, FOLLOWED_FETCHING));
+    bool gives_away =
+        f->owner->has_surplus && f->kind != FETCHER_SYNCED && fetcher__has(f, FOLLOWED_FETCHING);
+    return gives_away || asks_for_offsets(f) || fetcher__has(f, FOLLOWED_CROSSING);
 }
 
 static struct kp_pipeline_request plan_fetches(struct fetcher *f)

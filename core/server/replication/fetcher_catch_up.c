@@ -171,6 +171,11 @@ static unsigned find_first_rank(struct fetcher *f)
         first_count += rank == first;
         lacking_count++;
     }
+    LIST_FOR_EACH(node, &f->in_state[FOLLOWED_SYNCING]) // they are being copied too
+    {
+        const struct followed *e = LIST_ENTRY(node, struct followed, link);
+        c->need = e->at.need < c->need ? e->at.need : c->need;
+    }
     c->holds = lacking_count > first_count;
     int64_t allowed = f->broker->config->replica_fetch_max_bytes;
     int64_t share = c->holds ? allowed * lacking_count / first_count : allowed;
