@@ -140,7 +140,7 @@ def test_tiered_storage(site):
     site.start(1, settings)
     site.admin('topics create orders')
     site.admin('produce orders', input=('x' * 999 + '\n') * 5500)
-    with site.page('tiered-storage', {'sudo -u kraft ': '', '/etc/kraft/server.properties': site[1].config}) as page:
+    with site.page('tiered-storage', {'sudo -u kraft ': '', '=10GB': '=1MiB', '/etc/kraft/server.properties': site[1].config}) as page:
         page.run('tier check', 'topics alter')
         until('local retention', lambda: len(list(Path(site[1].data, 'orders-0').glob('*.log'))) <= 3)
         page.until('tier status')
