@@ -100,7 +100,7 @@ PROBLEM(LOG_DIR_FULL, "log_dir_full", CRITICAL, "disks",
 PROBLEM(METADATA_DISK_FULL, "metadata_disk_full", CRITICAL, "quorum",
     "the disk of controller {node}, or those of most voters, are full, so no leader can be elected",
     "the disks of the controllers are full, so no leader can be elected",
-    "free space beside the metadata log, but delete none of its files")
+    "free some space on the disk of the metadata log, but delete none of that log's files")
 PROBLEM(CERTIFICATE_EXPIRED, "certificate_expired", CRITICAL, "brokers",
     "a certificate of node {node} has expired", "{count} certificates have expired",
     "put a new one in the key store, which the node reloads by itself")
@@ -345,7 +345,7 @@ PROBLEM(EXPIRED_ON_ARRIVAL, "expired_on_arrival", WARNING, "topics",
 PROBLEM(STANDBY_DISK_FULL, "standby_disk_full", WARNING, "quorum",
     "the disk of standby controller {node} is full, so it cannot take over",
     "the disks of {count} standby controllers are full, so they cannot take over",
-    "free space beside the metadata log, but delete none of its files")
+    "free some space on the disk of the metadata log, but delete none of that log's files")
 PROBLEM(CERTIFICATE_EXPIRING, "certificate_expiring", WARNING, "brokers",
     "a certificate of node {node} expires within two weeks", "{count} certificates expire within two weeks",
     "put a new one in the key store, which the node reloads by itself")
