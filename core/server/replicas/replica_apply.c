@@ -152,6 +152,15 @@ void replica_postpone(struct replica_manager *m, const struct delta_partition *d
     atomic_store(&m->retry_at, node_clock(m->env->node) + RETRY_US);
 }
 
+// A start cannot tell whether the last process has passed on a kept log, and queues that work again under the
+// log's name. A replica that waited for it would not claim its own log, which would become a stray at the end
+// of the first image. So a replica whose log is in place waits for nothing.
+static bool must_wait_for_log(const struct applying *a, const struct delta_partition *d)
+{
+    return (replica_is_retiring(a->m, topic_name(d->topic), d->index) || replica_awaits_kept_log(a, d)) &&
+           !replica_is_stored(a->m, d);
+}
+
 static void follow(struct applying *a, const struct delta_partition *d)
 {
     struct replica_manager *m = a->m;
@@ -161,7 +170,7 @@ static void follow(struct applying *a, const struct delta_partition *d)
         report_if_unassigned(m->env, p, d);
     }
     bool is_new = p == NULL;
-    if (is_new && (replica_is_retiring(m, topic_name(d->topic), d->index) || replica_awaits_kept_log(a, d))) {
+    if (is_new && must_wait_for_log(a, d)) {
         replica_postpone(m, d);
         return;
     }

@@ -58,6 +58,8 @@ unsigned replica_choose_dir(struct replica_manager *m, const struct delta_partit
 unsigned replica_choose_move_dir(struct replica_manager *m);
 
 // replica_stored.c
+// Whether the start has found a log with the replica's name and topic id, and nobody has claimed it.
+bool replica_is_stored(const struct replica_manager *m, const struct delta_partition *d);
 // Takes the replica's log from those that the start has found. NULL: there is none.
 struct partition_log *replica_claim_stored(struct replica_manager *m, const struct delta_partition *d,
                                            const char *name, struct uuid wanted, struct topic_rules *rules);

@@ -78,6 +78,16 @@ static bool is_of_topic(struct replica_manager *m, struct stored_log *s, struct 
     return false;
 }
 
+bool replica_is_stored(const struct replica_manager *m, const struct delta_partition *d)
+{
+    char key[300];
+    (void)snprintf(key, sizeof key, SLICE_FMT "-%d", SLICE_ARG(topic_name(d->topic)), d->index);
+    const struct stored_log *s = hmap_get(&m->stored, slice_str(key));
+    while (s != NULL && !uuid_equal(plog_topic_id(s->log), topic_id(d->topic)))
+        s = s->twin;
+    return s != NULL;
+}
+
 // A topic may have been deleted and created again while the broker was away, so a directory's name does not
 // prove that its records are this topic's. Only the topic id does; a log without one is taken only if it is
 // empty or was copied in. A crash during a move between directories can also leave two logs, of which the one
