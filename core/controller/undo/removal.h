@@ -9,6 +9,7 @@
 //   former = MS BYTES COMPACTED                       struct former_retention
 //   range PARTITION = TRIMS [FROM TO]...              TO is `open` for RANGE_OPEN
 //   joined = TIME                                     of the last later trim that has changed a range
+//   restored = yes                                    a metadata restore has made ranges of kept segments
 //   cut PARTITION = OFFSET EPOCH                      of the first failback that has cut into the ranges
 //   continued = ID                                    the event that has this retention in a later round
 //   undo = ATTEMPT NAME                               the undo that is under way
@@ -55,6 +56,7 @@ struct removals {
 bool removal_is_possible(const struct image *image, const struct image_topic *t);
 bool removal_is_trim(const struct image *image, const struct event *e);
 bool removal_is_routine(const struct image *image, const struct event *e); // in any partition
+#define REMOVAL_RESTORED_KEY SLICE_LIT("restored")
 #define REMOVAL_JOINED_KEY SLICE_LIT("joined")
 // Whether it has gone on after its beginning: later trims have joined it, or it is a lowered retention. It
 // may then have taken records from groups that had no position in a partition when it began. Nobody knows

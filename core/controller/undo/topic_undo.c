@@ -316,10 +316,26 @@ void topic_undo_remember_loss(struct controller *c, const struct record_loss *lo
         (void)note_loss(c, &e, loss, records);
 }
 
+// A restore of the metadata learns of a trim only from the whole segments that it has removed. A partition
+// without any may have lost records too, so the undo must not pass for complete. NULL: there is no such one.
+static const char *name_unknown_partitions(struct controller *c, const struct event *e)
+{
+    if (slice_is_null(event_detail(c->image, e->id, REMOVAL_RESTORED_KEY)))
+        return NULL;
+    int32_t unknown = 0;
+    const char *named = "";
+    for (partition_id i = 0, count = removal_partition_count(c->image, e); i < count; i++)
+        if (removal_of_partition(c->image, e->id, i).trims == 0 && unknown++ < MISSING_NAMED_MAX)
+            named = arena_printf(c->arena, "%s%s%d", named, unknown > 1 ? ", " : "", i);
+    if (unknown > MISSING_NAMED_MAX)
+        named = arena_printf(c->arena, "%s and %d more", named, unknown - MISSING_NAMED_MAX);
+    return unknown > 0 ? arena_printf(c->arena, "partition%s %s", unknown > 1 ? "s" : "", named) : NULL;
+}
+
 void topic_undo_end(struct controller *c, const struct event *e, struct record_list *records)
 {
-    bool is_short =
-        positions_are_lost(c->image, e->id) || !slice_is_null(event_detail(c->image, e->id, KEPT_GONE_KEY));
+    bool is_short = positions_are_lost(c->image, e->id) || name_unknown_partitions(c, e) ||
+                    !slice_is_null(event_detail(c->image, e->id, KEPT_GONE_KEY));
     int32_t count = 0;
     const struct record_loss *losses = losses_list(c->image, c->arena, &count);
     for (int32_t i = 0; i < count; i++) {
@@ -362,6 +378,11 @@ struct slice topic_undo_describe(struct controller *c, const struct event *e, co
                             slice_is_null(name) ? "; it cannot be undone:" : ", but", SLICE_ARG(reason));
     else if (missing)
         what = arena_printf(c->arena, "%s; %s", what, missing);
+    const char *unknown = name_unknown_partitions(c, e);
+    if (unknown)
+        what = arena_printf(c->arena,
+                            "%s; %s may have lost records too, which the restored metadata does not show",
+                            what, unknown);
     if (positions_are_lost(c->image, e->id))
         what = arena_printf(c->arena, "%s; the positions of some groups were not kept", what);
     if (topic_undo_is_stalled(c, e))

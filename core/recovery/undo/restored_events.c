@@ -54,7 +54,15 @@ static int by_event(const void *left, const void *right)
     return (a->broker > b->broker) - (a->broker < b->broker);
 }
 
-// An event from before the backup is either in it, or had ended by then.
+// An event from before the backup is either in it, or had ended by then. Only a trim can have grown since.
+static bool may_be_news(const struct image *backup, const copy_kept_log *log)
+{
+    struct event e;
+    return log->event > image_offset(backup) ||
+           (event_find(backup, log->event, &e) && e.state == EVENT_KEPT && removal_is_trim(backup, &e) &&
+            tag_of(e.topic_id) == (uint32_t)log->topic_tag);
+}
+
 static void take_copy(struct listing *l, const struct kp_metadata_copy_header *node)
 {
     l->time = node->time_ms > l->time ? node->time_ms : l->time;
@@ -64,8 +72,8 @@ static void take_copy(struct listing *l, const struct kp_metadata_copy_header *n
     }
     for (int32_t i = 0; node->node_id >= 0 && i < node->kept_logs_count; i++) {
         const copy_kept_log *log = &node->kept_logs[i];
-        if (log->event > image_offset(l->backup) && log->partition >= 0 &&
-            log->partition < UNDO_PARTITIONS_MAX && !topic_name_check(log->topic))
+        if (may_be_news(l->backup, log) && log->partition >= 0 && log->partition < UNDO_PARTITIONS_MAX &&
+            !topic_name_check(log->topic))
             l->kept[l->kept_count++] = (struct found){log, node->node_id};
     }
 }
@@ -197,14 +205,13 @@ static void remove_topic(struct record_list *records, const struct image_topic *
 
 // ---- a removal
 
-static void store_removal(const struct listing *l, const struct kept_event *k)
+// Adds what the kept segments have beyond the backup's ranges. False: they have nothing more.
+static bool store_ranges(const struct listing *l, const struct kept_event *k)
 {
-    struct arena *arena = l->records->arena;
-    int32_t factor = 1;
+    bool has_grown = false;
     for (const struct found *at = k->first; at < k->end;) {
         const struct found *first = at;
-        struct broker_list keepers = take_keepers(k, &at, first->log->partition, arena);
-        factor = keepers.count > factor ? keepers.count : factor;
+        (void)take_keepers(k, &at, first->log->partition, l->records->arena);
         struct removed_range all = {RANGE_OPEN, 0};
         for (const struct found *f = first; f < at; f++) {
             if (f->log->removed_from < 0 || f->log->removed_to <= f->log->removed_from)
@@ -212,10 +219,28 @@ static void store_removal(const struct listing *l, const struct kept_event *k)
             all.from = f->log->removed_from < all.from ? f->log->removed_from : all.from;
             all.to = f->log->removed_to > all.to ? f->log->removed_to : all.to;
         }
-        if (all.to > 0)
-            removal_store_partition(l->records, k->event.id, first->log->partition,
-                                    &(struct partition_removal){.trims = 1, .ranges = {1, {all}}});
+        struct partition_removal p = removal_of_partition(l->backup, k->event.id, first->log->partition);
+        if (all.to <= removed_ranges_end(&p.ranges))
+            continue;
+        p.trims += p.trims == 0;
+        removed_ranges_add(&p.ranges, all.from, all.to);
+        removal_store_partition(l->records, k->event.id, first->log->partition, &p);
+        has_grown = true;
     }
+    if (has_grown)
+        event_set_detail(l->records, k->event.id, REMOVAL_RESTORED_KEY, SLICE_LIT("yes"));
+    return has_grown;
+}
+
+static void store_removal(const struct listing *l, const struct kept_event *k)
+{
+    struct arena *arena = l->records->arena;
+    int32_t factor = 1;
+    for (const struct found *at = k->first; at < k->end;) {
+        struct broker_list keepers = take_keepers(k, &at, at->log->partition, arena);
+        factor = keepers.count > factor ? keepers.count : factor;
+    }
+    (void)store_ranges(l, k);
     set_detail(l, k, "cause", "trim");
     set_detail(l, k, "shape", arena_printf(arena, "%d %d", k->partitions_count, factor));
     int64_t round = removal_present_round(l->backup, k->event.topic_id);
@@ -225,6 +250,13 @@ static void store_removal(const struct listing *l, const struct kept_event *k)
 }
 
 // ---- all events
+
+static void note_event(const struct listing *l, const struct event *e)
+{
+    strbuf_printf(
+        l->f->notes, SLICE_FMT ": %s since the backup; the records stay kept for 'kraft-admin undo %lld'\n",
+        SLICE_ARG(e->subject), e->type == EVENT_TOPIC_DELETED ? "deleted" : "trimmed", (long long)e->id);
+}
 
 // A broker that was down at a deletion still has its logs in place, and the restore makes a topic of them.
 // The event must not have that topic's id, or the broker would take them for deleted ones.
@@ -239,9 +271,18 @@ static void store_event(const struct listing *l, struct kept_event k, struct hma
     (is_deletion ? store_deletion : store_removal)(l, &k);
     if (l->has_groups)
         positions_mark_lost(l->records, k.event.id);
-    strbuf_printf(l->f->notes,
-                  SLICE_FMT ": %s since the backup; the records stay kept for 'kraft-admin undo %lld'\n",
-                  SLICE_ARG(k.event.subject), is_deletion ? "deleted" : "trimmed", (long long)k.event.id);
+    note_event(l, &k.event);
+}
+
+// A later trim can have joined an event of the backup. With the backup's ranges, the undo would leave its
+// records out without a word, and the brokers would then erase them.
+static void extend_trim(const struct listing *l, const struct kept_event *k)
+{
+    if (!store_ranges(l, k))
+        return;
+    event_set_detail(l->records, k->event.id, REMOVAL_JOINED_KEY,
+                     slice_str(arena_printf(l->records->arena, "%lld", (long long)l->time)));
+    note_event(l, &k->event);
 }
 
 void restored_events_store(const struct founding *f, struct record_list *records, struct hmap *deleted)
@@ -261,7 +302,9 @@ void restored_events_store(const struct founding *f, struct record_list *records
     qsort(l.kept, l.kept_count, sizeof *l.kept, by_event);
     for (const struct found *at = l.kept; at < l.kept + l.kept_count;) {
         struct kept_event k = event_at(&l, at);
-        if (has_records(&k))
+        if (k.event.id <= image_offset(l.backup))
+            extend_trim(&l, &k);
+        else if (has_records(&k))
             store_event(&l, k, deleted);
         at = k.end;
     }

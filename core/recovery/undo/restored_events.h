@@ -6,7 +6,8 @@
 // stores an event under that id, and the brokers go on keeping the log.
 //
 //  - An event with kept segments was a removal. It becomes a trim, since the backup has the former retention.
-//  - Any other was a deletion. The brokers that have a partition's kept log are its holders.
+//  - A trim that the backup has gets the ranges of the kept segments that have joined it since.
+//  - Any other event was a deletion. The brokers that have a partition's kept log are its holders.
 //  - The groups' positions were only in the lost metadata, and the event says so.
 #ifndef KRAFT_RECOVERY_UNDO_RESTORED_EVENTS_H
 #define KRAFT_RECOVERY_UNDO_RESTORED_EVENTS_H
