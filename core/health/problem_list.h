@@ -140,8 +140,9 @@ PROBLEM(TRANSACTION_HANGING, "transaction_hanging", CRITICAL, "transactions",
 PROBLEM(MIRROR_WRITABLE_TWICE, "mirror_writable_twice", CRITICAL, "mirrors",
     "1 topic can be written both here and at its old source",
     "{count} topics can be written both here and at their old source",
-    "send all clients to one cluster; 'kraft-admin mirror reverse {mirror} --dry-run' shows what the old source "
-    "would set aside to follow this one")
+    "send all clients to one cluster. If that is this one, 'kraft-admin mirror reverse {mirror} --dry-run' shows "
+    "what the old source would set aside to follow it. If it is the old source, begin with "
+    "'kraft-admin mirror discard {mirror} --force --dry-run'")
 PROBLEM(MIRROR_WRITABLE_NOWHERE, "mirror_writable_nowhere", CRITICAL, "mirrors",
     "1 topic is read-only here, and the other cluster is not known to take its writes",
     "{count} topics are read-only here, and the other cluster is not known to take their writes",

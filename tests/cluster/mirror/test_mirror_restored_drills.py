@@ -42,6 +42,7 @@ def test_a_site_that_is_still_the_standby_follows_again_after_a_forced_discard(e
     east.write(name, b'real')
     assert f'mirror discard {name} --force --topics {name}' in disaster.restore_single(standby[1], tmp_path / 'backup')
     until('the warning', lambda: 'written both here and at' in standby.admin('health', check=False).stdout)
+    assert f'mirror discard {name} --force' in standby.admin('health', check=False).stdout
     assert 'set aside' in standby.admin('mirror', 'discard', name, '--force', '--topics', name).stdout
     wait_equal(east, standby, name)
     assert standby.values(name) == ['first', 'real']

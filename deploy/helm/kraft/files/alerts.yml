@@ -348,7 +348,7 @@ groups:
           summary: '{{ $value }} topics of mirror {{ $labels.mirror }} can be written in both clusters'
           description: A promoted topic and its original both take writes, so they drift apart.
           problems: mirror_writable_twice
-          runbook: "Run `kraft-admin health`. For `mirror_writable_twice`: Send all clients to one cluster; `kraft-admin mirror reverse MIRROR --dry-run` shows what the old source would set aside to follow this one. See docs/repair/lost-site.md."
+          runbook: "Run `kraft-admin health`. For `mirror_writable_twice`: Send all clients to one cluster. If that is this one, `kraft-admin mirror reverse MIRROR --dry-run` shows what the old source would set aside to follow it. If it is the old source, begin with `kraft-admin mirror discard MIRROR --force --dry-run`. See docs/repair/lost-site.md."
 
       - alert: KraftMirrorWritableNowhere
         expr: kraft_mirror_writable_nowhere_topics > 0
