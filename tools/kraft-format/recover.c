@@ -353,6 +353,11 @@ static int found(struct recovery *r, struct errmsg *msg)
         if (founding_pauses_cleanup(&plan))
             printf("Configs may have changed since this copy, so retention and compaction will be paused.\n"
                    "Check the configs, then run: kraft-admin cleanup resume\n");
+        if (r->brokers_missing && !r->restore)
+            printf("If a broker that was left out can return, start it before you resume the cleanup or trim "
+                   "a topic.\n"
+                   "Once a leader's log starts beyond that broker's, nothing reports the records that only "
+                   "it had.\n");
     }
     if (err == 0 && args_flag(r->args, "dry-run")) {
         printf("This was a dry run; nothing was changed.\n");

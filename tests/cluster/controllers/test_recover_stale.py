@@ -46,7 +46,8 @@ def go_on_without_11(brokers):
 def recover_from_11(brokers):
     controller, = brokers.controllers
     disaster.destroy(controller)
-    succeed('recover', controller, '--from', brokers[11].data, '--without', 12)
+    plan = succeed('recover', controller, '--from', brokers[11].data, '--without', 12)
+    assert 'before you resume the cleanup' in plan
     kraft.start_all([controller, brokers[11]])
 
 
