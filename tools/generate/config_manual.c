@@ -53,16 +53,16 @@ static const struct {
 static const struct {
     const char *name, *value;
 } chosen[] = {
-    {"num.io.threads", "by cores"},
-    {"num.network.threads", "by cores"},
-    {"num.recovery.threads.per.data.dir", "by cores"},
-    {"num.replica.fetchers", "by load"},
-    {"max.incremental.fetch.session.cache.slots", "by memory"},
-    {"socket.listen.backlog.size", "the kernel's largest"},
-    {"kraft.network.loops", "by cores"},
+    {"num.io.threads", "depends on the cores"},
+    {"num.network.threads", "depends on the cores"},
+    {"num.recovery.threads.per.data.dir", "depends on the cores"},
+    {"num.replica.fetchers", "depends on the load"},
+    {"max.incremental.fetch.session.cache.slots", "depends on the memory"},
+    {"socket.listen.backlog.size", "the kernel's limit"},
+    {"kraft.network.loops", "depends on the cores"},
     {"remote.log.reader.threads", "`16`"},
-    {"socket.receive.buffer.bytes", "the kernel's"},
-    {"socket.send.buffer.bytes", "the kernel's"},
+    {"socket.receive.buffer.bytes", "chosen by the kernel"},
+    {"socket.send.buffer.bytes", "chosen by the kernel"},
     {"offsets.topic.replication.factor", "up to 3"},
     {"share.coordinator.state.topic.replication.factor", "up to 3"},
     {"transaction.state.log.replication.factor", "up to 3"},
@@ -73,83 +73,135 @@ static const char intro[] =
     "\n"
     "<!-- Generated from core/config: build/tools/config-manual > docs/reference/configuration.md -->\n"
     "\n"
-    "Kraft reads Kafka's `server.properties` with Kafka's keys. Environment variables override the file,\n"
-    "and `--override key=value` overrides both. `kraft-server --check-config FILE` validates the result.\n"
+    "This page lists the config keys of nodes, topics and groups. A node reads its keys from a file in\n"
+    "the format of Kafka's `server.properties`. Environment variables override the file, and the option\n"
+    "`--override key=value` overrides both. To check a configuration without starting the node, run\n"
+    "`kraft-server --check-config FILE`.\n"
     "\n"
-    "A key marked † can also [change at run time](#dynamic-configs), for the cluster or one broker, and one\n"
-    "marked ‡ for one broker. Kafka 4 lacks `kraft.*`, `rsm.config.*`, `http.listener` and\n"
-    "`leader.imbalance.per.broker.percentage`. Broker keys that only give the default of a\n"
-    "[topic key](#topic-keys) or [group key](#group-keys) are listed with that key.\n";
+    "Most keys are the same as in Kafka 4. Kraft adds `kraft.*`, `rsm.config.*`, `http.listener` and\n"
+    "`leader.imbalance.per.broker.percentage`. The [glossary](glossary.md) defines Kraft's own terms,\n"
+    "such as *autopilot*.\n"
+    "\n"
+    "The tables use these marks:\n"
+    "\n"
+    "- † means that you can [change the key at run time](#dynamic-configs), for the whole cluster or\n"
+    "  for one broker.\n"
+    "- ‡ means that you can change the key at run time, but only for one broker at a time.\n"
+    "- *Brokers only* or *Controllers only* means that only nodes with that role use the key.\n"
+    "\n"
+    "Some broker keys only set the default of a topic key or a group key. You find those broker keys in\n"
+    "the tables of [topic keys](#topic-keys) and [group keys](#group-keys).\n";
 
-static const char rules[] =
+static const char sources[] =
     "\n"
     "## The file and the environment\n"
     "\n"
-    "The file uses Java's properties format: ISO-8859-1, with `\\uXXXX` for other characters. A UTF-8\n"
-    "byte order mark and CRLF line endings are accepted. UTF-16 is refused.\n"
+    "The config file has Java's properties format. Its encoding is ISO-8859-1, so write any other\n"
+    "character as `\\uXXXX`. Kraft accepts a UTF-8 byte order mark and CRLF line endings, but refuses a\n"
+    "file in UTF-16.\n"
     "\n"
-    "A variable's name is `KAFKA_` or `KRAFT_` followed by the key in upper case, with `_` for a dot,\n"
-    "`__` for an underscore and `___` for a dash: `KAFKA_LOG_RETENTION_MS` sets `log.retention.ms`.\n"
-    "`KRAFT_` wins if both are set. Within the names of a listener and a SASL mechanism, one `_` will do:\n"
-    "`KAFKA_LISTENER_NAME_SSL_HOST_SSL_CLIENT_AUTH` sets `listener.name.ssl_host.ssl.client.auth`.\n"
+    "You can also set a key with an environment variable. For example, `KAFKA_LOG_RETENTION_MS` sets\n"
+    "`log.retention.ms`. To get the name of the variable:\n"
     "\n"
-    "A warning names each variable with these prefixes that sets no key. Exempt are those for the JVM, such\n"
-    "as `KAFKA_HEAP_OPTS`, those for `kraft-admin`, Kubernetes' links to a Service, and those in "
-    "`${env:NAME}`.\n"
+    "1. Write the key in upper case.\n"
+    "2. Replace each underscore with `__`, each dash with `___`, and each dot with `_`.\n"
+    "3. Put `KAFKA_` or `KRAFT_` in front. If both variables are set, the `KRAFT_` variable applies.\n"
     "\n"
-    "An invalid value or a conflict between keys prevents startup. An unknown key, a key that Kafka 4.0\n"
-    "removed, a key of a listener that the node lacks, a repeated key and a repeated list element cause a "
-    "warning.\n"
+    "In the name of a listener or a SASL mechanism, you may also write a single `_` for an underscore\n"
+    "or a dash. For example, `KAFKA_LISTENER_NAME_SSL_HOST_SSL_CLIENT_AUTH` sets\n"
+    "`listener.name.ssl_host.ssl.client.auth`.\n"
     "\n"
-    "Only one role acts on a key marked *Brokers* or *Controllers*. The defaults of topic and group keys "
-    "are\n"
-    "for brokers, except `unclean.leader.election.enable` and `min.insync.replicas`. A node without the "
-    "role\n"
-    "names such keys at startup and in `--check-config`, and so do `configs describe` and `configs alter`\n"
-    "with `--broker`. Nodes can share a file nonetheless, and a value for `--all-brokers` reaches both "
-    "roles.\n"
+    "To reveal typing mistakes, the node warns about each `KAFKA_` or `KRAFT_` variable that matches no\n"
+    "key. The node does not warn about these variables:\n"
     "\n"
-    "The keys `kraft.mirror.NAME.KEY` are the [credentials of "
-    "mirrors](../prepare/mirroring.md#keep-a-standby).\n"
+    "- variables for the JVM, such as `KAFKA_HEAP_OPTS`;\n"
+    "- variables that `kraft-admin` reads;\n"
+    "- variables that Kubernetes sets to give the address of a Service;\n"
+    "- variables that a config value refers to with `${env:NAME}`.\n"
+    "\n"
+    "A node does not start if a value is invalid, or if two keys contradict each other. In the\n"
+    "following cases, the node starts but logs a warning:\n"
+    "\n"
+    "- A key is unknown, or was removed in Kafka 4.0.\n"
+    "- A key configures a listener that the node does not have.\n"
+    "- A key appears twice, or a list contains the same element twice.\n"
+    "\n"
+    "Brokers and controllers can share one config file, because each node ignores the keys that only\n"
+    "the other role uses. The node lists those ignored keys at startup and in the output of\n"
+    "`--check-config`. With `--broker`, `kraft-admin configs describe` and `kraft-admin configs alter`\n"
+    "also point out keys that the node ignores. A value that you set with `--all-brokers` reaches both\n"
+    "brokers and controllers.\n"
+    "\n"
+    "Only brokers use the keys that set defaults for topics and groups. The two exceptions are\n"
+    "`unclean.leader.election.enable` and `min.insync.replicas`, which controllers use too.\n"
+    "\n"
+    "Keys of the form `kraft.mirror.NAME.KEY` hold the [credentials with which a mirror logs in to\n"
+    "another cluster](../prepare/mirroring.md#keep-a-standby).\n";
+
+static const char rules[] =
     "\n"
     "## Config providers\n"
     "\n"
-    "With `config.providers=env,file,dir`, a value may contain these references:\n"
+    "A config provider lets you keep a value, such as a password, outside the config file. If you set\n"
+    "`config.providers=env,file,dir`, a value may contain the following references:\n"
     "\n"
-    "| reference | replaced by | Kafka class |\n"
+    "| Reference in a value | What replaces the reference | Kafka's class for this provider |\n"
     "|---|---|---|\n"
-    "| `${env:NAME}` | an environment variable | `EnvVarConfigProvider` |\n"
-    "| `${file:PATH:KEY}` | a key of another properties file | `FileConfigProvider` |\n"
-    "| `${dir:PATH:NAME}` | the content of the file PATH/NAME | `DirectoryConfigProvider` |\n"
+    "| `${env:NAME}` | The environment variable NAME | `EnvVarConfigProvider` |\n"
+    "| `${file:PATH:KEY}` | The value of KEY in the properties file PATH | `FileConfigProvider` |\n"
+    "| `${dir:PATH:NAME}` | The content of the file PATH/NAME | `DirectoryConfigProvider` |\n"
     "\n"
-    "Any other alias needs the full class name in `config.providers.ALIAS.class`. Kraft honors the\n"
-    "parameters `allowed.paths` and `allowlist.pattern` (a POSIX extended regular expression).\n"
-    "References are resolved once, at startup, and never in dynamic configs. A reference that cannot be\n"
-    "resolved prevents startup. One without a listed provider stays plain text, with a warning.\n"
+    "To use a provider under a name other than `env`, `file` or `dir`, put its full class name into\n"
+    "`config.providers.ALIAS.class`. Kraft supports the provider parameters `allowed.paths` and\n"
+    "`allowlist.pattern`. The value of `allowlist.pattern` is a POSIX extended regular expression.\n"
+    "\n"
+    "The node resolves references only once, at startup, and never resolves references in dynamic\n"
+    "configs. If a reference cannot be resolved, the node does not start. If a reference names a\n"
+    "provider that is not in `config.providers`, the node keeps the reference as plain text and logs a\n"
+    "warning.\n"
     "\n"
     "## Host names and addresses\n"
     "\n"
-    "| host in `listeners` | Kraft listens on | advertised by default |\n"
-    "|---|---|---|\n"
-    "| empty | all IPv4 and IPv6 addresses | the machine's fully qualified name |\n"
-    "| `0.0.0.0` or `[::]` | all IPv4 and IPv6 addresses | a broker must set `advertised.listeners` |\n"
-    "| a name | every local address of that name | the name |\n"
-    "| an address | that address | the address |\n"
+    "The host that you give in `listeners` decides where the node listens. That host also decides which\n"
+    "address the node advertises if `advertised.listeners` is not set.\n"
     "\n"
-    "Nodes reach the voters of a static quorum at the addresses in `controller.quorum.voters`. Kraft\n"
-    "resolves a name for each new connection and tries its addresses in turn. If a name does not\n"
-    "resolve, the node logs a warning about every 30 seconds and keeps trying. That includes the names\n"
-    "in `listeners`. For a Kubernetes StatefulSet, set `publishNotReadyAddresses: true` on the headless\n"
-    "service, because pods must find each other before they can become ready.\n"
+    "| Host in `listeners` | Where the node listens | What the node advertises by default |\n"
+    "|---|---|---|\n"
+    "| No host | On all IPv4 and IPv6 addresses | The fully qualified name of the machine |\n"
+    "| `0.0.0.0` or `[::]` | On all IPv4 and IPv6 addresses | There is no default, so a broker must set "
+    "`advertised.listeners`. |\n"
+    "| A host name | On every local address that the host name resolves to | The same host name |\n"
+    "| An IP address | On that IP address | The same IP address |\n"
+    "\n"
+    "In a static quorum, nodes connect to the controllers at the addresses in\n"
+    "`controller.quorum.voters`.\n"
+    "\n"
+    "A node resolves a host name again for each new connection, and tries the resulting addresses one\n"
+    "after the other. If a host name does not resolve, the node keeps trying, and logs a warning about\n"
+    "every 30 seconds. The node also keeps trying to resolve the host names in its own `listeners`.\n"
+    "\n"
+    "In a Kubernetes StatefulSet, the pods must find each other before they can become ready. So set\n"
+    "`publishNotReadyAddresses: true` on the headless service.\n"
     "\n"
     "## Dynamic configs\n"
     "\n"
-    "For a broker key, the first of these that is set applies: the broker's dynamic config, the cluster's\n"
-    "dynamic default, the static configuration, the built-in default. A topic config overrides its\n"
-    "broker key. For retention and roll times, milliseconds win over minutes, and minutes over hours.\n"
+    "A dynamic config is a value that you set while the cluster runs, for example with `kraft-admin\n"
+    "configs alter`. A broker key can therefore have a value in several places. The broker uses the\n"
+    "first value that it finds in this order:\n"
     "\n"
-    "An unknown dynamic broker key is stored but has no effect. The active controller logs a warning,\n"
-    "and DescribeConfigs hides the value. [Log levels](logging.md#log-levels) also change at run time.\n";
+    "1. The dynamic config of this broker\n"
+    "2. The dynamic default for all brokers in the cluster\n"
+    "3. The config file, the environment variables and `--override`\n"
+    "4. The built-in default\n"
+    "\n"
+    "If a topic has its own value for a key, that value overrides the broker's default. The retention\n"
+    "time and the segment roll time have broker keys in several units. If you set more than one of\n"
+    "these keys, the key with the smallest unit applies.\n"
+    "\n"
+    "If you set an unknown broker key dynamically, the cluster stores the key but does not use it. The\n"
+    "active controller logs a warning about the unknown key, and DescribeConfigs hides its value.\n"
+    "\n"
+    "You can also [change log levels](logging.md#log-levels) at run time.\n";
 
 static const struct config_key *broker_key(const char *name)
 {
@@ -217,8 +269,23 @@ static void print_default(const struct config_key *k)
 static void print_heading(const char *title, enum config_kind kind)
 {
     printf("\n## %s\n\n%s", title,
-           kind == CONFIG_KIND_BROKER ? "| key | default | meaning |\n|---|---|---|\n"
-                                      : "| key | default | broker's key | meaning |\n|---|---|---|---|\n");
+           kind == CONFIG_KIND_BROKER
+               ? "| Key | Default | Meaning |\n|---|---|---|\n"
+               : "| Key | Default | Broker key that sets the default | Meaning |\n|---|---|---|---|\n");
+}
+
+// Puts Kafka's notation for numbers, "[1,...]" or "[1,...,9]", into words.
+static void print_valid(const char *valid)
+{
+    char low[32], high[32];
+    int end = 0;
+    if (sscanf(valid, "[%31[^,],...,%31[^]]]%n", low, high, &end) == 2 && end > 0) {
+        printf(" Valid values: %s to %s%s.", low, high, valid + end);
+    } else if (sscanf(valid, "[%31[^,],...]%n", low, &end) == 1 && end > 0) {
+        printf(" Valid values: %s or more%s.", low, valid + end);
+    } else {
+        printf(" Valid values: `%s`.", valid);
+    }
 }
 
 static void print_row(const struct config_key *k)
@@ -237,14 +304,14 @@ static void print_row(const struct config_key *k)
     }
     printf(" | %s", (twin ? twin : k)->doc);
     if (k->flags & CONFIG_CONTROLLER_ONLY) {
-        fputs(" *Controllers.*", stdout);
+        fputs(" *Controllers only.*", stdout);
     } else if (k->flags & CONFIG_BROKER_ONLY) {
-        fputs(" *Brokers.*", stdout);
+        fputs(" *Brokers only.*", stdout);
     }
     if (k->valid) {
-        printf(" `%s`", k->valid);
+        print_valid(k->valid);
     } else if (!k->value && k->type != CONFIG_STRING) { // elsewhere the default shows the type
-        printf(" (%s)", types[k->type]);
+        printf(" Type: %s.", types[k->type]);
     }
     puts(" |");
 }
@@ -281,7 +348,9 @@ int main(void)
     for (size_t i = 0; i < COUNT(common); i++) {
         print_row(broker_key(common[i]));
     }
-    puts("\nListeners are open to everyone until you [secure them](../secure/security.md).");
+    puts("\nAnybody who can reach a listener can use it until you [secure the "
+         "cluster](../secure/security.md).");
+    fputs(sources, stdout);
     fputs(rules, stdout);
     size_t covered = 0;
     for (size_t i = 0; i < COUNT(subjects); i++) {
@@ -295,8 +364,12 @@ int main(void)
     print_table("Topic keys", &config__topic);
     print_table("Group keys", &config__group);
     fputs(
-        "\n## Accepted keys without effect\n\nKraft validates, stores and describes these keys but does "
-        "not act on them. At startup a node logs\nwhich of them it was given, as `known keys without effect "
+        "\n"
+        "## Accepted keys without effect\n"
+        "\n"
+        "Kraft accepts the following keys of Kafka, so that existing config files and tools keep working.\n"
+        "Kraft validates and stores their values, but the values have no effect. If a node's configuration\n"
+        "sets any of these keys, the node lists them at startup in the log line `known keys without effect\n"
         "in this release`.\n",
         stdout);
     print_idle(CONFIG_KIND_BROKER, "Node");
