@@ -6,12 +6,16 @@
 #include "core/controller/election.h"
 #include "core/metadata/set_union.h"
 
+static bool is_failure(enum fence_reason reason)
+{
+    return reason == FENCE_SILENT || reason == FENCE_SESSION_EXPIRED || reason == FENCE_PROCESS_GONE;
+}
+
 // Without the ELR, the last members of an ISR stay in it, so the metadata would not tell when a departure has
 // ended. A silent broker is fenced only if no ISR needs it.
 static bool can_depart(const struct image *img, enum fence_reason reason)
 {
-    return reason == FENCE_SILENT || ((reason == FENCE_SESSION_EXPIRED || reason == FENCE_PROCESS_GONE) &&
-                                      controller__elr_enabled(img));
+    return reason == FENCE_SILENT || (is_failure(reason) && controller__elr_enabled(img));
 }
 
 // A controller of release 0.6.0 ends such a departure too, at the latest after one session timeout.
@@ -20,16 +24,22 @@ bool departure_may_follow_fence(const struct image *img, enum fence_reason reaso
     return can_depart(img, reason) && release_cluster_can(img, CAPABILITY_LARGE_CLUSTERS, NULL);
 }
 
+// If the ELR is turned off during a departure, the leaders must still move. They then shrink their ISRs
+// themselves.
 bool broker_is_departing(const struct image *img, const struct image_broker *b)
 {
-    return b && b->fenced && image_set_count(img, IMAGE_SET_ISR, b->id) > 0 &&
-           can_depart(img, (enum fence_reason)b->fence_reason);
+    if (!b || !b->fenced)
+        return false;
+    enum fence_reason reason = (enum fence_reason)b->fence_reason;
+    return is_failure(reason) &&
+           image_set_count(img, can_depart(img, reason) ? IMAGE_SET_ISR : IMAGE_SET_LEADER, b->id) > 0;
 }
 
-// Without the ELR it may never leave them.
+// Without the ELR it may never leave its ISRs, so only its leaderships are worth waiting for.
 bool departure_outlasts_batch(const struct image *img, const struct image_broker *b)
 {
-    return broker_is_departing(img, b) && controller__elr_enabled(img) &&
+    return broker_is_departing(img, b) &&
+           (controller__elr_enabled(img) || image_set_count(img, IMAGE_SET_LEADER, b->id) > 0) &&
            image_set_count(img, IMAGE_SET_ISR, b->id) + 1 >= CONTROLLER_RECORDS_MAX;
 }
 
@@ -58,6 +68,31 @@ bool departures_exceed_batch(struct controller *c)
     return records >= CONTROLLER_RECORDS_MAX;
 }
 
+// ---- any change of a partition ----
+// Another decision may reach a partition before its step does. If that one counted a departing member as in
+// sync, the member would keep the ELR from leading, so an unclean election could take place without need. A
+// move to the lost zone could also end, and delete the last replicas that run. So all departing members leave
+// with the first record that changes the partition, except one about which the caller has decided.
+//
+// Without the ELR, they leave only an ISR that goes on with a leader, since nothing else says that they are
+// whole.
+void departures_leave_isr(struct partition_change *change)
+{
+    const struct image *img = change->c->image;
+    struct broker_list departing = broker_list_create(change->c->arena, change->isr_count);
+    for (const broker_id *id = change->isr; id < change->isr + change->isr_count; id++)
+        if (broker_is_departing(img, image_broker(img, *id)) && partition_in_isr(change->p, *id) &&
+            *id != change->added && *id != change->removed)
+            departing.ids[departing.count++] = *id;
+    if (departing.count == 0)
+        return;
+    if (!controller__elr_enabled(img) && (change->p->leader == LEADER_NONE || change->deposes ||
+                                          election_best_candidate(change) == LEADER_NONE))
+        return;
+    for (int32_t i = 0; i < departing.count; i++)
+        partition_change__remove_from_isr(change, departing.ids[i]);
+}
+
 // ---- a step ----
 static struct broker_list list_departing(struct controller *c)
 {
@@ -69,28 +104,11 @@ static struct broker_list list_departing(struct controller *c)
     return broker_list_of(ids, count);
 }
 
-// All departing members leave with one record. One that stayed would keep the ELR from leading, and a topic
-// that allows unclean elections would then get one without need. Without the ELR, they leave only an ISR that
-// has a member to lead, since nothing else says that they are whole.
-static void leave(struct controller *c, const struct image_walk *w, struct broker_list departing,
-                  struct record_list *records)
+static void leave(struct controller *c, const struct image_walk *w, struct record_list *records)
 {
-    const struct image_partition *p = w->partition;
     struct partition_change change;
-    partition_change__init(&change, c, w->topic, w->index, p);
-    broker_id removed = LEADER_NONE;
-    for (const broker_id *id = partition_isr(p); id < partition_isr(p) + p->isr_count; id++) {
-        if (!broker_list_has(departing, *id))
-            continue;
-        partition_change__remove_from_isr(&change, *id);
-        if (removed == LEADER_NONE || *id == p->leader)
-            removed = *id;
-    }
-    if (!controller__elr_enabled(c->image) &&
-        (change.isr_count == 0 || election_best_candidate(&change) == LEADER_NONE))
-        partition_change__set_isr(&change, partition_isr(p), p->isr_count);
-    partition_change__retire(&change, removed, false);
-    (void)partition_change__finish(&change, records);
+    partition_change__init(&change, c, w->topic, w->index, w->partition);
+    (void)partition_change__finish(&change, records); // which calls departures_leave_isr
 }
 
 void departures_step(struct controller *c, struct record_list *records)
@@ -98,12 +116,12 @@ void departures_step(struct controller *c, struct record_list *records)
     struct broker_list departing = list_departing(c);
     struct set_union led = set_union_of(c->image, IMAGE_SET_LEADER, departing, c->arena);
     while (records->count < DEPARTURE_STEP_RECORDS && set_union_next(&led))
-        leave(c, &led.at, departing, records);
+        leave(c, &led.at, records);
     if (records->count > 0)
         return;
     struct set_union followed = set_union_of(c->image, IMAGE_SET_ISR, departing, c->arena);
     bool elr = controller__elr_enabled(c->image);
     while (records->count < DEPARTURE_STEP_RECORDS && set_union_next(&followed))
         if (elr || followed.at.partition->leader != LEADER_NONE) // else they stay until the next election
-            leave(c, &followed.at, departing, records);
+            leave(c, &followed.at, records);
 }

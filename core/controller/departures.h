@@ -18,6 +18,8 @@
 
 #define DEPARTURE_STEP_RECORDS 4000 // some tens of milliseconds of the quorum's loop
 
+struct partition_change;
+
 bool broker_is_departing(const struct image *img, const struct image_broker *b);
 // Whether `b` is departing, and has yet to leave more ISRs than one batch can change.
 bool departure_outlasts_batch(const struct image *img, const struct image_broker *b);
@@ -27,6 +29,8 @@ bool departures_pending(const struct image *img);
 bool departures_exceed_batch(struct controller *c);
 // Whether a broker that is fenced for this reason may leave its partitions afterwards.
 bool departure_may_follow_fence(const struct image *img, enum fence_reason reason);
+// Takes the departing members out of the ISR that `change` is about to write.
+void departures_leave_isr(struct partition_change *change);
 // Decides the next step. Call it again after any that has records.
 void departures_step(struct controller *c, struct record_list *records);
 

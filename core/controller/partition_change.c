@@ -11,6 +11,7 @@
 #include "core/controller/loss/controller_adoptions.h"
 #include "core/controller/loss/controller_losses.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/departures.h"
 #include "core/controller/election.h"
 #include "core/controller/elr.h"
 #include "core/controller/loss/lost_logs.h"
@@ -535,6 +536,7 @@ static void settle_lists(struct partition_change *b, broker_id leader, struct re
 bool partition_change__finish(struct partition_change *b, struct record_list *records)
 {
     uint32_t before = records->count;
+    departures_leave_isr(b);
     complete_reassignment(b);
     populate_elr(b);
     broker_id leader = hold_election(b, records);

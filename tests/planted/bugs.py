@@ -195,7 +195,7 @@ BUGS = [
     Bug('one-heartbeat-excuses-a-deaf-broker', 'core/controller/liveness_check.c', 'a && a->heard', 'a', SILENT_BROKERS),
     Bug('short-pause-moves-leaders', 'core/controller/silent_brokers.c', 'session_of(c, b)->may_be_paused', 'false',
         'tests/sim/runner/sim_run --quiet --jobs 1 --pauses --first 91 --seeds 3'),
-    Bug('departing-broker-blocks-the-elr', 'core/controller/departures.c', 'partition_change__remove_from_isr(&change, *id);', ';',
+    Bug('departing-broker-blocks-the-elr', 'core/controller/departures.c', 'partition_change__remove_from_isr(change, departing.ids[i]);', ';',
         'tests/unit/core/controller/test_controller departures'),
     Bug('death-gets-the-grace-of-a-pause', 'core/controller/liveness_check.c', '!a->hung_up &&', '', SILENT_BROKERS),
     Bug('probes-flood-a-narrow-link', 'raft/raft_io.c', 'p->sent_term != a->term ||', 'true ||',

@@ -9,6 +9,7 @@
 
 #include "core/controller/departures.h"
 #include "core/controller/election_penalty.h"
+#include "core/controller/moves/reassignment.h"
 #include "core/controller/silent_brokers.h"
 #include "core/metadata/node_features.h"
 #include "core/protocol/gen/unregister_broker_request.h"
@@ -206,9 +207,9 @@ static void several_members_leave_with_one_record_and_stay_eligible(void **state
     assert_int_equal(cluster_part(k, "all", 0)->recovery, RECOVERY_RECOVERED);
 }
 
-static void an_eligible_replica_leads_before_an_unclean_one(void **state)
+// The ISR is 3 and 6, broker 2 is eligible, and broker 1 is behind.
+static void lose_isr_beside_an_eligible_replica(struct cluster *k)
 {
-    struct cluster *k = *state;
     cluster_create_on(k, "p", (int32_t[]){3, 6, 1, 2}, 4);
     cluster_set_config(k, CONFIG_RESOURCE_TOPIC, "p", "min.insync.replicas", "3");
     cluster_set_config(k, CONFIG_RESOURCE_TOPIC, "p", "unclean.leader.election.enable", "true");
@@ -216,9 +217,87 @@ static void an_eligible_replica_leads_before_an_unclean_one(void **state)
                      KE_NONE);
     assert_int_equal(cluster_alter(k, cluster_proposal(k, "p", (broker_id[]){3, 6}, 2)).error_code, KE_NONE);
     (void)expire_zone(k);
+}
+
+static void an_eligible_replica_leads_before_an_unclean_one(void **state)
+{
+    struct cluster *k = *state;
+    lose_isr_beside_an_eligible_replica(k);
     (void)finish(k);
     assert_int_equal(cluster_part(k, "p", 0)->leader, 2);
     assert_int_equal(cluster_part(k, "p", 0)->recovery, RECOVERY_RECOVERED);
+}
+
+static void it_also_does_if_the_leader_registers_again_before_its_step(void **state)
+{
+    struct cluster *k = *state;
+    lose_isr_beside_an_eligible_replica(k);
+    assert_int_equal(cluster_register(k, cluster_registration(k, 3, 1003, "r0")), KE_NONE);
+    const struct image_partition *p = cluster_part(k, "p", 0);
+    assert_int_equal(p->leader, 2);
+    assert_int_equal(p->recovery, RECOVERY_RECOVERED);
+    assert_true(p->elr_count == 1 && partition_elr(p)[0] == 6);
+}
+
+static void move(struct cluster *k, const broker_id *target, int32_t count)
+{
+    reassignment__start(cluster_op(k), image_topic_named(k->img, SLICE_LIT("p")), 0,
+                        broker_list_of(target, count), &k->records);
+    cluster_commit(k);
+}
+
+static void a_move_does_not_end_on_departing_replicas(void **state)
+{
+    struct cluster *k = *state;
+    cluster_create_on(k, "p", (int32_t[]){1, 2}, 2);
+    move(k, (broker_id[]){3, 6}, 2);
+    assert_int_equal(cluster_alter(k, cluster_proposal(k, "p", (broker_id[]){1, 2, 3, 6}, 4)).error_code,
+                     KE_NONE);
+    assert_int_equal(partition_successor(cluster_part(k, "p", 0)), 3);
+    (void)expire_zone(k);
+    assert_true(cluster_beat(k, 2, true, false).is_fenced);
+    (void)finish(k);
+    assert_int_equal(cluster_part(k, "p", 0)->leader, 1);
+}
+
+static void a_cancellation_keeps_the_only_copy_outside_the_zone(void **state)
+{
+    struct cluster *k = *state;
+    cluster_create_on(k, "p", (int32_t[]){3, 6}, 2);
+    move(k, (broker_id[]){1, 2}, 2);
+    assert_int_equal(cluster_alter(k, cluster_proposal(k, "p", (broker_id[]){3, 6, 1}, 3)).error_code,
+                     KE_NONE);
+    (void)expire_zone(k);
+    const struct image_topic *t = image_topic_named(k->img, SLICE_LIT("p"));
+    assert_int_equal(reassignment__cancel(cluster_op(k), t, 0, &k->records).code, KE_NONE);
+    cluster_commit(k);
+    (void)finish(k);
+    assert_int_equal(cluster_part(k, "p", 0)->leader, 1);
+}
+
+static void the_leaders_still_move_if_the_elr_is_turned_off(void **state)
+{
+    struct cluster *k = *state;
+    (void)expire_zone(k);
+    cluster_feature(k, FEATURE_ELR, 0);
+    assert_true(departures_pending(k->img));
+    (void)finish(k);
+    assert_int_equal(zone_count(k, IMAGE_SET_LEADER), 0);
+    assert_int_equal(image_set_count(k->img, IMAGE_SET_LEADER, LEADER_NONE), 0);
+    assert_false(departures_pending(k->img));
+}
+
+static void without_the_elr_an_unregistered_broker_is_left_as_no_leader(void **state)
+{
+    struct cluster *k = *state;
+    cluster_feature(k, FEATURE_ELR, 0);
+    for (int i = 0; i < CONTROLLER_RECORDS_MAX; i++)
+        cluster_create_on(k, arena_printf(&k->arena, "p%d", i), (int32_t[]){3, 1}, 2);
+    name_zone(k, NODE_LIVENESS_MISSING);
+    assert_int_equal(judge_zone(k), 3);
+    while (unregister(k, 3) != KE_NONE)
+        assert_true(step(k) > 0);
+    assert_int_equal(image_set_count(k->img, IMAGE_SET_LEADER, 3), 0);
 }
 
 static void without_the_elr_the_last_members_stay_in_the_isr(void **state)
@@ -282,6 +361,11 @@ TEST_GROUP("departures")
         T(a_broker_is_not_unregistered_with_more_isrs_than_that_batch_can_change),
         T(several_members_leave_with_one_record_and_stay_eligible),
         T(an_eligible_replica_leads_before_an_unclean_one),
+        T(it_also_does_if_the_leader_registers_again_before_its_step),
+        T(a_move_does_not_end_on_departing_replicas),
+        T(a_cancellation_keeps_the_only_copy_outside_the_zone),
+        T(the_leaders_still_move_if_the_elr_is_turned_off),
+        T(without_the_elr_an_unregistered_broker_is_left_as_no_leader),
         T(without_the_elr_the_last_members_stay_in_the_isr),
         T(silent_brokers_that_an_isr_needs_stay_unfenced_and_give_up_leaders_first),
         T(a_survey_of_penalties_pauses_and_leaves_out_brokers_that_are_down),
