@@ -42,12 +42,27 @@ static int32_t count_spares(const struct image *img, const struct image_partitio
     return count;
 }
 
+// A fenced broker may not have left its ISRs yet (core/controller/departures.h).
+static bool is_in_sync(const struct image *img, const struct image_partition *p, broker_id id)
+{
+    const struct image_broker *b = image_broker(img, id);
+    return b && !b->fenced && partition_in_isr(p, id);
+}
+
+static int32_t count_staying(const struct image *img, const struct image_partition *p, node_id stopping)
+{
+    int32_t count = 0;
+    for (const broker_id *id = partition_isr(p); id < partition_isr(p) + p->isr_count; id++)
+        count += *id != stopping && is_in_sync(img, p, *id);
+    return count;
+}
+
 static void note_missing(const struct image *img, const struct image_partition *p, bool takes_spares,
                          struct missing_brokers *out)
 {
     for (const broker_id *id = partition_replicas(p); id < partition_replicas(p) + p->replicas_count; id++) {
         bool spare = restart_replica_is_spare(img, p, *id);
-        if (partition_in_isr(p, *id) || (spare && takes_spares))
+        if (is_in_sync(img, p, *id) || (spare && takes_spares))
             continue;
         const struct image_broker *b = image_broker(img, *id);
         struct missing_facts facts = {.down = !image_broker_active(b),
@@ -73,8 +88,9 @@ static void count_risks(const struct monitor *m, node_id node, int32_t margin, i
             min_isr = monitor_min_isr(m, topic);
         }
         int32_t minimum = min_isr_effective_of(m->image, p, min_isr), spares = count_spares(m->image, p);
-        int32_t taken = restart_spares_taken(spares, p->isr_count - 1, minimum);
-        enum restart_risk risk = restart_risk_of(p->replicas_count, p->isr_count + taken, minimum, margin);
+        int32_t staying = count_staying(m->image, p, node),
+                taken = restart_spares_taken(spares, staying, minimum);
+        enum restart_risk risk = restart_risk_of(p->replicas_count, staying + taken + 1, minimum, margin);
         if (p->leader == LEADER_NONE || risk == RISK_NONE)
             continue;
         counts[risk]++;

@@ -16,12 +16,13 @@
 #define PARTITIONS_PRINTED 8 // of each risk in text
 
 struct verdict {
-    struct broker_list nodes; // to be stopped together
-    struct hmap stops;        // has their ids
-    int32_t margin;           // --margin
-    bool strict;              // --strict
-    bool blocked;             // some reason blocks
-    json_t *reasons;          // found so far
+    struct broker_list nodes;    // to be stopped together
+    struct hmap stops;           // has their ids
+    const struct inventory *inv; // the cluster
+    int32_t margin;              // --margin
+    bool strict;                 // --strict
+    bool blocked;                // some reason blocks
+    json_t *reasons;             // found so far
 };
 
 static int32_t count_stopping(const struct verdict *v, struct broker_list ids)
@@ -60,9 +61,19 @@ static int32_t count_spares(const struct verdict *v, const partition_info *p)
     return count;
 }
 
+// A fenced broker may not have left its ISRs yet (core/controller/departures.h).
+static bool is_down(const struct verdict *v, broker_id id)
+{
+    const struct inventory_broker *b = inventory_broker(v->inv, id);
+    return !b || b->info.fenced;
+}
+
 static int32_t count_staying(const struct verdict *v, const partition_info *p)
 {
-    return p->isr_count - count_stopping(v, BROKER_LIST(p, isr));
+    int32_t count = 0;
+    for (const broker_id *id = p->isr; id < p->isr + p->isr_count; id++)
+        count += !hmap_get_u64(&v->stops, (uint64_t)*id) && !is_down(v, *id);
+    return count;
 }
 
 static int32_t count_rejoining(const struct verdict *v, const struct inventory_partition *p)
@@ -73,9 +84,9 @@ static int32_t count_rejoining(const struct verdict *v, const struct inventory_p
 // That of the last replica to stop, for which the others are out of sync.
 static enum restart_risk risk_of(const struct verdict *v, const struct inventory_partition *p)
 {
-    int32_t staying = count_staying(v, p->info);
-    if (p->info->leader < 0 || staying == p->info->isr_count)
+    if (p->info->leader < 0 || count_stopping(v, BROKER_LIST(p->info, isr)) == 0)
         return RISK_NONE;
+    int32_t staying = count_staying(v, p->info);
     return restart_risk_of(p->info->replicas_count, staying + count_rejoining(v, p) + 1, inventory_min_isr(p),
                            v->margin);
 }
@@ -85,8 +96,8 @@ static void note_all_missing(const struct verdict *v, const struct inventory *in
 {
     bool takes_spares = count_rejoining(v, p) == count_spares(v, p->info);
     for (const broker_id *id = p->info->replicas; id < p->info->replicas + p->info->replicas_count; id++)
-        if (!(takes_spares ? brokers_replica_counts(p->info, *id)
-                           : broker_list_has(BROKER_LIST(p->info, isr), *id)))
+        if (is_down(v, *id) || !(takes_spares ? brokers_replica_counts(p->info, *id)
+                                              : broker_list_has(BROKER_LIST(p->info, isr), *id)))
             brokers_note_missing(inv, p->info, *id, out);
 }
 
@@ -204,9 +215,9 @@ static void check_problems(struct admin *a, struct admin_patience patience, stru
 struct admin_result brokers_restart_verdict(struct admin *a, struct admin_patience patience,
                                             struct broker_list nodes, json_t **out)
 {
-    struct verdict v = {.nodes = nodes, .strict = args_flag(&a->args, "strict")};
-    struct quorum_health quorum;
     struct inventory inv;
+    struct verdict v = {.nodes = nodes, .inv = &inv, .strict = args_flag(&a->args, "strict")};
+    struct quorum_health quorum;
     int64_t margin;
     *out = NULL;
     if (!args_number(&a->args, "margin", 0, INT16_MAX, 0, &margin))
