@@ -84,6 +84,10 @@ static const char *store_details(struct controller *c, const struct event *e, co
         return "no replica was known to be whole";
     uint32_t before = records->count;
     event_set_detail(records, e->id, DELETED_EPOCH_KEY, slice_str(arena_printf(c->arena, "%d", epoch)));
+    struct topic_origin origin;
+    if (topic_origin_find(c->image, topic_id(t), &origin))
+        event_set_detail(records, e->id, DELETED_ORIGIN_KEY,
+                         slice_str(arena_printf(c->arena, "%lld", (long long)origin.event)));
     topic_deleted_store_configs(c->image, e, records);
     positions_include_share_groups(records, c->image, e, e->time);
     bool fits = kept_partitions_store(records, c->image, e->id, partitions, count);

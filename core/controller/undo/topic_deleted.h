@@ -2,6 +2,7 @@
 // The event of a deleted topic. Beside the details of kept_topic.h it has these:
 //
 //   epoch = LEADER-EPOCH   the highest of its partitions
+//   origin = EVENT         whose undo had created the topic; that event may have ended. Since 0.7.0
 //   config KEY = VALUE
 #ifndef KRAFT_CONTROLLER_TOPIC_DELETED_H
 #define KRAFT_CONTROLLER_TOPIC_DELETED_H
@@ -10,6 +11,7 @@
 #include "core/controller/undo/history.h"
 
 #define DELETED_EPOCH_KEY SLICE_LIT("epoch")
+#define DELETED_ORIGIN_KEY SLICE_LIT("origin")
 #define DELETED_CONFIG_PREFIX "config "
 
 // Appends the events of the topics that `records` removes, as far as the operation has room.

@@ -5,6 +5,7 @@
 
 #include "core/base/mem.h"
 #include "core/controller/undo/kept_topic.h"
+#include "core/controller/undo/topic_deleted.h"
 #include "core/server/replicas/replica_applying.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/undo/replica_kept.h"
@@ -39,6 +40,14 @@ static bool came_from_undo(struct applying *a, const struct event *deletion, str
     }
     uintptr_t found = (uintptr_t)hmap_get_uuid(&a->undone, deletion->topic_id);
     return found != 0 && event_find(a->image, (log_offset)found - 1, undone);
+}
+
+// The event of that undo may have ended while this broker was away. A log that the broker never opened would
+// then pass for an empty one, and the next undo would give out its offsets again without listing a loss. So
+// the deletion says itself that its topic began with records, and such a log stays missing.
+static bool began_with_records(const struct applying *a, const struct event *deletion)
+{
+    return !slice_is_null(event_detail(a->image, deletion->id, DELETED_ORIGIN_KEY));
 }
 
 static bool find_deletion(const struct applying *a, struct uuid topic, struct event *out)
@@ -122,7 +131,8 @@ static void keep_empty_logs(struct applying *a, const struct event *e, bool has_
         dir == NULL || replica_kept_has_evicted(m) || came_from_undo(a, e, &(struct event){0}))
         return;
     bool is_unseen = keeper.was_stopped || replica_kept_is_new_event(m, keeper.epoch, e->id);
-    if (!has_logs && !(is_unseen && kept_log_dir_has_writes_of(dir, keeper.epoch)))
+    if (!has_logs &&
+        (began_with_records(a, e) || !is_unseen || !kept_log_dir_has_writes_of(dir, keeper.epoch)))
         return;
     char text[KEPT_TOPIC_BYTES];
     int32_t count = 0;
@@ -242,7 +252,7 @@ static void keep_skipped(struct applying *a, const struct event *e)
     const struct image_topic *seen = a->m->seen_image ? image_topic(a->delta->from, e->topic_id) : NULL;
     struct event undone;
     bool had_records = !seen && came_from_undo(a, e, &undone);
-    if (!a->m->seen_image && !had_records)
+    if (!seen && !had_records && (!a->m->seen_image || began_with_records(a, e)))
         return;
     struct arena arena;
     int32_t count = 0;
@@ -294,7 +304,10 @@ void replica_keep_postponed(struct applying *a, const struct delta_partition *d)
     {
         const struct postponed_replica *u = LIST_ENTRY(it, struct postponed_replica, link);
         if (u->index == d->index && uuid_equal(u->topic_id, e.topic_id)) {
-            keep_uncreated(a, &e, d->index, came_from_undo(a, &e, &undone) ? &undone : NULL);
+            if (came_from_undo(a, &e, &undone))
+                keep_uncreated(a, &e, d->index, &undone);
+            else if (!began_with_records(a, &e))
+                keep_uncreated(a, &e, d->index, NULL);
             return;
         }
     }
