@@ -111,8 +111,9 @@ void txn_outcomes_store(struct txn_outcomes *o, struct kp_unknown_tags *tags, st
         kp_tag_add(tags, KP_TAG_TXN_RUNS, slice_of(bytes, len), arena);
 }
 
-// Compaction may leave only the record of the open transaction. Without these runs, the next coordinator
-// would take an earlier transaction of the same epoch that has lost its marker for the open one.
+// Compaction may leave only the record of the transaction that is open or ending. Without these runs, the
+// next coordinator would take an earlier transaction of the same epoch that has lost its marker for that one,
+// and give it the same outcome.
 void txn_outcomes_repeat(const struct txn_outcomes *o, const struct txn_set *partitions,
                          const struct image *image, struct kp_unknown_tags *tags, struct arena *arena)
 {

@@ -37,7 +37,7 @@ struct txn_outcomes {
 void txn_outcomes_note(struct txn_outcomes *o, partition_id index, struct txn_span span, bool commit);
 // The transaction is complete. Adds KP_TAG_TXN_RUNS to the tags of its record, unless those are NULL.
 void txn_outcomes_store(struct txn_outcomes *o, struct kp_unknown_tags *tags, struct arena *arena);
-// The same for a transaction that is open in `partitions`: the tag has the last run of each.
+// The same for a transaction that is open or ending in `partitions`: the tag has the last run of each.
 void txn_outcomes_repeat(const struct txn_outcomes *o, const struct txn_set *partitions,
                          const struct image *image, struct kp_unknown_tags *tags, struct arena *arena);
 void txn_outcomes_load(struct txn_outcomes *o, const struct kp_unknown_tags *tags); // of such a record

@@ -241,6 +241,14 @@ static void store_outcomes(struct shard *s, struct txn *t, struct kp_transaction
                        &s->scratch);
 }
 
+// Of a transaction that is not complete. A fence raises the epoch of any producer, so an abort does not show
+// whether the transaction was one of version 1.
+static bool may_share_epoch_with_earlier_ones(const struct txn *t, enum txn_state state)
+{
+    return state == TXN_PREPARE_ABORT ||
+           ((state == TXN_ONGOING || state == TXN_PREPARE_COMMIT) && !t->bumps_epoch);
+}
+
 void txn_enter(struct shard *s, struct txn *t, enum txn_state state, int64_t producer_id)
 {
     MUST(may_enter(t, state));
@@ -272,7 +280,7 @@ void txn_enter(struct shard *s, struct txn *t, enum txn_state state, int64_t pro
     };
     if (is_complete(state))
         store_outcomes(s, t, &value);
-    if (state == TXN_ONGOING && !t->bumps_epoch && txn_level(s) >= TXN_LEVEL_TAGS)
+    if (may_share_epoch_with_earlier_ones(t, state) && txn_level(s) >= TXN_LEVEL_TAGS)
         txn_outcomes_repeat(&t->outcomes, &t->partitions, s->image, &value.unknown_tags, &s->scratch);
     if (txn_level(s) >= TXN_LEVEL_TAGS)
         kp_tag_add_user(&value.unknown_tags, t->leftover.user, &s->scratch);

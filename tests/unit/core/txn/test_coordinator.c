@@ -296,6 +296,32 @@ static void an_open_transaction_is_told_from_the_one_before_after_compaction(voi
     assert_int_equal(verdict(f, p, 2), VERDICT_ONGOING);
 }
 
+static void an_ending_transaction_is_told_from_the_one_before_after_compaction(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = new_producer(f);
+    transact(f, &p, 0, false);
+    assert_int_equal(add(f, &p, 0), KE_NONE);
+    f->log.len = 0;
+    assert_int_equal(end(f, &p, true), KE_NONE);
+    reload(f);
+    assert_int_equal(verdict(f, p, 0), VERDICT_ABORT);
+    assert_int_equal(verdict(f, p, 2), VERDICT_ENDING);
+}
+
+static void a_timeout_does_not_abort_the_transaction_before_after_compaction(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = new_producer(f);
+    transact(f, &p, 0, true);
+    assert_int_equal(add(f, &p, 0), KE_NONE);
+    f->log.len = 0;
+    advance(f, TIMEOUT_MS + 1);
+    reload(f);
+    assert_int_equal(verdict(f, p, 0), VERDICT_COMMIT);
+    assert_int_equal(verdict(f, p, 2), VERDICT_ENDING);
+}
+
 static void only_the_last_runs_of_a_partition_are_kept(void **state)
 {
     struct fixture *f = *state;
@@ -746,6 +772,8 @@ TEST_GROUP("coordinator")
         TXN_TEST(a_batch_behind_the_last_marker_does_not_share_its_commit),
         TXN_TEST(no_run_grows_across_a_marker_whose_place_was_not_told),
         TXN_TEST(an_open_transaction_is_told_from_the_one_before_after_compaction),
+        TXN_TEST(an_ending_transaction_is_told_from_the_one_before_after_compaction),
+        TXN_TEST(a_timeout_does_not_abort_the_transaction_before_after_compaction),
         TXN_TEST(only_the_last_runs_of_a_partition_are_kept),
         TXN_TEST(the_last_commit_of_version_2_is_known_by_its_epoch),
         TXN_TEST(markers_follow_the_decision_and_precede_the_completion),
