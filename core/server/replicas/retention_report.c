@@ -10,6 +10,7 @@
 
 #define REMEMBERED_US 3600000000ULL // the alert on lasting warnings takes two hours, so it needs a repetition
 
+#define CLOCK_STEP_MS_MAX 60000 // an ordinary correction sets a clock back by less
 #define DELETION_FIELDS "log=%s-%d rule=%s from=%lld to=%lld segments=%u bytes=%llu"
 #define DELETION_VALUES(p, rule, e)                                                                          \
     plog_topic((p)->log), (p)->index, rule, (long long)(e)->from, (long long)(e)->to, (e)->count,            \
@@ -62,13 +63,15 @@ unsigned retention_report_expired(struct replica_manager *m, struct expired_topi
 
 // A segment that is younger than its records does not show a producer's mistake by itself: a move or a mirror
 // may have copied it just before it was due. So it must end with records that this leader has taken from
-// producers. And if it was kept for retention.ms all the same, nobody has lost anything.
+// producers. And if it was kept for retention.ms all the same, nobody has lost anything. A segment from the
+// future was written under a wrong clock, which makes sound timestamps look old.
 static bool has_expired_on_arrival(const struct partition *p, const struct plog_expired *e, time_ms now)
 {
     int64_t keep_ms = p->rules->log->retention_ms;
     return p->state.epoch_start >= 0 && e->to > p->state.epoch_start &&
            !restriction_holds(partition_restrictions_locked(p), RESTRICTION_MIRROR_COPY) &&
-           e->written - e->newest > keep_ms && now - e->written < keep_ms;
+           e->written - e->newest > keep_ms && now - e->written < keep_ms &&
+           e->written - now < CLOCK_STEP_MS_MAX;
 }
 
 static void report_time(struct replica_manager *m, const struct partition *p, const struct plog_expired *e)
