@@ -330,7 +330,7 @@ BUGS = [
         'replica_apply_role(a, DELTA_ROLE_REMOVED, dismiss_removed); replica_keep_unseen(a);',
         'replica_keep_unseen(a); replica_apply_role(a, DELTA_ROLE_REMOVED, dismiss_removed);',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/holder-hears-of-two-deletions-at-once.plan'),
-    Bug('kept-log-not-passed-on-at-a-start', 'core/server/replicas/undo/replica_undo.c', 'if (!a->m->seen_image && !had_records)', 'if (!a->m->seen_image)',
+    Bug('kept-log-not-passed-on-at-a-start', 'core/server/replicas/undo/replica_undo.c', 'if (!seen && !had_records &&', 'if (!seen &&',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/holder-starts-after-two-deletions.plan'),
     Bug('remote-tail-is-not-saved', 'core/server/tier/tier_cut.c', 'walk(step, c->end, save_cb, c)', 'walk(step, INT64_MAX, save_cb, c)',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/failback-saves-a-remote-tail.plan'),

@@ -93,7 +93,7 @@ const struct pause_promise pause_promises[] = {
      ANYWHERE, penalized_leader},
     {"A log directory fails", "a retry", RETRY_MS, false, 0, ANYWHERE, failed_dirs},
     {NULL,
-     "If a follower fails while the controllers are away, such writes pause once for "
+     "If a follower fails while no controller is active, such writes pause once for "
      "`broker.session.timeout.ms`.",
      SESSION_MS + ABOUT(300), false, 0, AT(AWAY), failed_follower},
     {"A node stands still for under 2 s", "up to that long", RETRY_MS, false, 0, ANYWHERE, short_pauses},
