@@ -363,6 +363,7 @@ int backup_fetch_partition(struct topic_backup *run, partition_id index)
         if (f.at.log_end > before) {
             since_ms = stalls = 0;
         } else if (step == MIRROR_STEP_RETRY) {
+            stalls = 0; // its log is checked again, which must not replace the reason for a failure
             find_leader(&f, &since_ms);
         } else if (++stalls > 2 &&
                    !admin_retry(f.a, &since_ms)) { // the rules ask twice for a batch after a gap
