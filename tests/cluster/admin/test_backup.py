@@ -228,8 +228,10 @@ def test_records_that_retention_would_delete_at_once_are_refused(backup, shared,
     filled(shared, key)
     shared.produce(key, wire.batch([b'old']))
     backup.create(key)
+    shared.admin('cleanup', 'pause')  # or retention could delete the record before the backup has seen the limit
     shared.admin('topics', 'alter', key, '-c', f'{key}={limit}')
     backup.create(key, records=1)
+    shared.admin('cleanup', 'resume', '--yes')
     backup.run('restore', key, '--as', 'expired', status=1)
     assert f'-c {key}=-1' in backup.said and replicated.partitions(shared[1], 'expired') == []
     assert shared.values(backup.restore(key, '-c', f'{key}=-1')) == ['old']
