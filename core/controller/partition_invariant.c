@@ -43,10 +43,13 @@ static const char *broken_epochs(const struct image_partition *before, const str
     return NULL;
 }
 
-// The end of a reassignment is exempt: it may elect a replica that joins the ISR with the same record.
+// Two decisions may elect a replica that joins the ISR with the same record. One is the end of a
+// reassignment. The other is the proposal of a leader that is shutting down, which adds a replica that has
+// caught up with it. That leader stays in the ISR, whereas an unclean election leaves no other member.
 static bool elects_uncleanly(const struct image_partition *before, const struct image_partition *after)
 {
-    return after->leader != LEADER_NONE && !partition_reassigning(before) &&
+    bool was_proposed = before->leader != LEADER_NONE && partition_in_isr(after, before->leader);
+    return after->leader != LEADER_NONE && !partition_reassigning(before) && !was_proposed &&
            !partition_in_isr(before, after->leader) &&
            !broker_list_has(PARTITION_LIST(before, elr), after->leader);
 }

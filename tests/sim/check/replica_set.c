@@ -150,10 +150,13 @@ struct election_verdict replica_set_update(struct replica_set *r, const struct i
     struct election_verdict v = {DAMAGE_NONE, NULL, false};
     uint32_t isr = bits(partition_isr(p), p->isr_count),
              replicas = bits(partition_replicas(p), p->replicas_count);
-    // The record that completes a reassignment may add a replica to the ISR and elect it.
+    // A record may add a replica to the ISR and elect it, if it completes a reassignment or is the proposal
+    // of a stopping leader. That replica has caught up, so its election excuses no loss.
     uint32_t joined = r->leader > 0 && p->recovery == RECOVERY_RECOVERED ? isr & ~r->isr : 0;
     bool elected = p->leader >= 0 && p->leader != r->leader && r->last_leader != 0;
-    if (elected && !(joined & bit(p->leader) && !(replicas & bit(r->leader))))
+    bool was_proposed =
+        elected && (joined & bit(p->leader)) && (!(replicas & bit(r->leader)) || (isr & bit(r->leader)));
+    if (elected && !was_proposed)
         v = judge(r, img, p);
     for (broker_id id = 0; id < REPLICA_SET_IDS; id++) {
         bool removed = !(replicas & bit(id)), in_sync = id == p->leader || (joined & bit(id));

@@ -78,6 +78,8 @@ static void wrong_changes_are_told(void **state)
         {{.leader = 2, .isr = ON(2), .epoch = 6, .partition_epoch = 1}, "sound"},
         {{.leader = 3, .isr = ON(3), .epoch = 6, .partition_epoch = 1, .recovery = RECOVERY_RECOVERING},
          "sound"},
+        {{.leader = 3, .isr = ON(1, 2, 3), .epoch = 6, .partition_epoch = 1},
+         "sound"}, // 1 and 2 are stopping
         {{.leader = 1, .isr = ON(1), .epoch = 4, .partition_epoch = 1}, "the leader epoch falls"},
         {{.leader = 1, .isr = ON(1), .epoch = 5}, "the partition epoch does not rise"},
         {{.leader = 2, .isr = ON(2), .epoch = 5, .partition_epoch = 1}, "a new leader has no new epoch"},
