@@ -3,11 +3,12 @@
 //
 // Requests of ghosts are refused. In the committed log: the epochs of a broker rise and are offsets of its
 // registrations, a broker is unfenced only for an incarnation that lived and unregistered only when fenced, a
-// leader is never a fenced or an unregistered broker, epochs of partitions rise with every change. A
+// fenced or unregistered broker is never made a leader, epochs of partitions rise with every change. A
 // machine whose id went to another registers again only if the operator has reclaimed the id.
 #include <stdlib.h>
 #include "core/base/arena.h"
 #include "core/base/assert.h"
+#include "core/controller/departures.h"
 #include "core/metadata/delta.h"
 #include "core/metadata/replay.h"
 #include "core/protocol/metadata_record.h"
@@ -216,7 +217,13 @@ static void check_broker(struct fences *f, const struct image *before, const str
     }
 }
 
-static void check_partition(struct fences *f, const struct reference_batch *b,
+// In a large zone, a broker is fenced first and keeps what it led until a later batch.
+static bool may_depart(const struct fences *f, const struct image *image, const struct image_broker *b)
+{
+    return f->sim->plan->large_zones && broker_is_departing(image, b);
+}
+
+static void check_partition(struct fences *f, const struct image *before, const struct reference_batch *b,
                             const struct delta_partition *d)
 {
     const struct image_partition *was = d->before, *is = d->after;
@@ -225,7 +232,11 @@ static void check_partition(struct fences *f, const struct reference_batch *b,
     if (!is)
         return;
     const struct image_broker *leader = is->leader >= 0 ? image_broker(b->after, is->leader) : NULL;
-    if (is->leader >= 0 && (!leader || leader->fenced || !partition_has_replica(is, is->leader)))
+    bool departs =
+        may_depart(f, b->after, leader) &&
+        ((was && was->leader == is->leader) || image_broker_active(image_broker(before, is->leader)));
+    if (is->leader >= 0 &&
+        (!leader || (leader->fenced && !departs) || !partition_has_replica(is, is->leader)))
         sim_fail(f->sim, NAME, "offset %lld makes broker %d the leader of %s-%d, which is %s",
                  (long long)b->last, is->leader, topic, d->index,
                  !leader          ? "not registered"
@@ -244,7 +255,8 @@ static void check_partition(struct fences *f, const struct reference_batch *b,
 static void check_leads_nothing(struct fences *f, const struct reference_batch *b, broker_id id)
 {
     const struct image_broker *is = image_broker(b->after, id);
-    if ((!is || is->fenced) && image_set_count(b->after, IMAGE_SET_LEADER, id) > 0)
+    if ((!is || is->fenced) && !may_depart(f, b->after, is) &&
+        image_set_count(b->after, IMAGE_SET_LEADER, id) > 0)
         sim_fail(f->sim, NAME, "at offset %lld broker %d is %s and leads %lld partitions", (long long)b->last,
                  id, is ? "fenced" : "not registered",
                  (long long)image_set_count(b->after, IMAGE_SET_LEADER, id));
@@ -259,7 +271,7 @@ static void check_batch(struct fences *f, const struct image *before, const stru
         check_leads_nothing(f, b, d.brokers[i].id);
     }
     for (int64_t i = 0; i < d.partitions_count; i++)
-        check_partition(f, b, &d.partitions[i]);
+        check_partition(f, before, b, &d.partitions[i]);
     arena_reset(&f->arena);
 }
 

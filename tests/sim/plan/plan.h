@@ -319,6 +319,7 @@ struct plan {
     bool leader_returns;       // the preferred leader is elected before each round
     uint32_t net_us_min, net_us_max, disk_us_min, disk_us_max; // of the world
     uint32_t zone_us; // further delay between nodes in different zones, in each direction
+    bool large_zones; // failed brokers are fenced first, and leave their partitions afterwards
     uint32_t election_ms, snapshot_bytes, snapshot_ms, segment_bytes, metadata_segment_bytes; // 0: default
     uint32_t session_ms, heartbeat_ms;                                                        // 0: default
     uint32_t transaction_version;                                                             // feature level

@@ -7,6 +7,7 @@
 #define FORGETTING_STEPS 2400ULL // messages and syncs in a row, for the tasks of load/neighbours.c
 
 #define ZONES_PERCENT 40
+#define LARGE_ZONES_PERCENT 20
 #define KEEPS_PROMISES_PERCENT 75
 
 static bool wants(const struct plan_filter *f, enum plan_feature feature)
@@ -440,6 +441,13 @@ static void draw_zones(struct plan *p)
         p->settle_ms += FORGETTING_STEPS * p->zone_us / 1000;
 }
 
+// The pauses and latencies that a plan bounds are those of a small cluster.
+static void draw_zone_size(struct plan *p)
+{
+    struct plan_random r = plan_random_make(p->seed, "large zones");
+    p->large_zones = !p->latency_ms && !p->pause_ms && plan_chance(&r, LARGE_ZONES_PERCENT);
+}
+
 void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
 {
     struct plan_filter own = f ? *f : (struct plan_filter){0};
@@ -447,4 +455,5 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
         own.features = plan_draw_features(seed);
     make(p, seed, &own);
     draw_zones(p);
+    draw_zone_size(p);
 }

@@ -86,6 +86,7 @@ static const struct setting settings[] = {
     NUMBER("net-us-min", net_us_min, 1, 10000000),
     NUMBER("net-us-max", net_us_max, 1, 10000000),
     NUMBER("zone-us", zone_us, 0, 10000000),
+    FLAG("large-zones", large_zones),
     NUMBER("disk-us-min", disk_us_min, 1, 10000000),
     NUMBER("disk-us-max", disk_us_max, 1, 10000000),
     NUMBER("election-ms", election_ms, 0, 60000),

@@ -312,6 +312,8 @@ bool run_pauses_strike(const struct run *r); // they last now, and the operator 
 void run_pauses_free(struct run *r);
 // hung_disk.c: the watchdogs of this run see stuck disks from now on; NULL: none do.
 void run_show_hung_disks(struct run *r);
+// large_zones.c: the controllers of this run treat failed brokers as its plan says.
+void run_size_zones(const struct run *r);
 // recovery.c: a new quorum is founded.
 void run_recover(struct run *r, const struct plan_event *e);
 void run_recovery_note(struct run *r, const struct sim_note *n);

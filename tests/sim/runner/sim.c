@@ -228,6 +228,7 @@ static void begin(struct run *r)
     struct world_times times = {p->net_us_min, p->net_us_max, p->disk_us_min, p->disk_us_max, 20, p->zone_us};
     s->world = world_new(p->seed);
     world_set_times(s->world, &times);
+    run_size_zones(r);
     if (p->latency_ms) {
         world_set_disks(s->world, p->appends_block ? WORLD_APPENDS_BLOCK : WORLD_CALLS_WAIT);
         run_show_hung_disks(r);
