@@ -177,6 +177,13 @@ static struct refusal accept_event(struct controller *c, const struct event *e, 
             "Accepting this entry needs DELETE on '%.*s', or ALTER on the cluster.", SLICE_ARG(e->subject));
     if (is_under_way(c, e))
         return controller__refuse(c, KE_INVALID_REQUEST, "The entry is being undone.");
+    struct later_deletion later;
+    if (topic_undo_owes_logs(c, e, &later))
+        return controller__refuse(
+            c, KE_INVALID_REQUEST,
+            "Broker %d still keeps the records of entry %lld under this entry. Try again "
+            "when that broker has caught up, or accept entry %lld first.",
+            later.keeper, (long long)later.event, (long long)later.event);
     event_delete(records, c->image, e->id);
     return NO_REFUSAL;
 }
@@ -254,10 +261,11 @@ int64_t controller_sweep_history(struct controller *c, struct record_list *recor
         if (records->count >= CONTROLLER_ELECTIONS_MAX)
             return 0;
         bool goes_on = is_under_way(c, e);
+        bool is_over = is_surplus[i] || undo_ms == 0 || c->wall - e->time >= undo_ms;
         is_undoing |= goes_on;
         if (goes_on && kinds[e->type]->go_on)
             kinds[e->type]->go_on(c, e, records);
-        else if (is_surplus[i] || undo_ms == 0 || c->wall - e->time >= undo_ms)
+        else if (is_over && !topic_undo_owes_logs(c, e, &(struct later_deletion){0}))
             event_delete(records, c->image, e->id);
     }
     if (records->count == 0)

@@ -293,6 +293,33 @@ bool topic_undo_is_stalled(struct controller *c, const struct event *e)
            topic_undo_is_through(c, e);
 }
 
+// The new topic can be deleted while a keeper is away that has not taken its logs. Those still belong to this
+// event, and the keeper passes them on when it returns. Without this event it would erase them instead, and
+// with them perhaps the only records that the later deletion can bring back.
+bool topic_undo_owes_logs(struct controller *c, const struct event *e, struct later_deletion *out)
+{
+    struct slice name = event_detail(c->image, e->id, KEPT_NEW_KEY);
+    struct uuid topic = event_new_topic(c->image, e->id);
+    if (slice_is_null(name) || image_topic(c->image, topic))
+        return false;
+    (void)private_state_take_word(&name);
+    const struct event *events = NULL;
+    int32_t count = 0;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
+        struct keeper keeper;
+        if (!keeper_find(c->image, e->id, b->id, &keeper))
+            continue;
+        events = events ? events : events_about(c->image, name, c->arena, &count);
+        for (const struct event *later = events; later < events + count; later++) {
+            *out = (struct later_deletion){later->id, b->id};
+            if (later->type == EVENT_TOPIC_DELETED && uuid_equal(later->topic_id, topic) &&
+                keeper_find(c->image, later->id, b->id, &keeper))
+                return true;
+        }
+    }
+    return false;
+}
+
 // Notes in the event that its new topic lacks records. False: the loss does not concern it.
 static bool note_loss(struct controller *c, const struct event *e, const struct record_loss *loss,
                       struct record_list *records)

@@ -43,6 +43,14 @@ bool topic_undo_is_through(struct controller *c, const struct event *e);
 // Whether it is through, and waits only for groups that have no coordinator. Such an event may end like one
 // that is kept.
 bool topic_undo_is_stalled(struct controller *c, const struct event *e);
+
+// The deletion of the topic that an undo has created, and a keeper that has not passed its logs on to it.
+struct later_deletion {
+    log_offset event;
+    broker_id keeper;
+};
+// Whether the event must stay for such a deletion.
+bool topic_undo_owes_logs(struct controller *c, const struct event *e, struct later_deletion *out);
 // Call it before a loss is deleted: an undo of its topic that is under way must still end as EVENT_GONE. It
 // appends one record at most.
 void topic_undo_remember_loss(struct controller *c, const struct record_loss *loss,

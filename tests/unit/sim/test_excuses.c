@@ -24,7 +24,6 @@ static const char *const without_excuse[] = {
     "Adding partitions to an internal topic",
     "Skipping a step before an [upgrade]",
     "The source deletes records before they are copied",
-    "A broker is down while a topic is deleted, brought back",
     "A bucket rule",
     "A cluster's first upload",
     "Tiering is turned off",

@@ -167,6 +167,28 @@ static void a_coordinator_that_runs_is_awaited_beyond_that_time(void **state)
     assert_int_equal(sweep(k, id), EVENT_UNDOING);
 }
 
+static void an_event_stays_while_its_keeper_owes_a_later_deletion_its_logs(void **state)
+{
+    struct cluster *k = *state;
+    for (int is_passed_on = 0; is_passed_on < 2; is_passed_on++) {
+        log_offset first = begin_undo(k);
+        restore_positions(k, first);
+        k->c.wall += 900;
+        log_offset second = delete_t(k);
+        assert_int_not_equal(sweep(k, first), EVENT_UNDOING);
+        k->c.wall += 900;
+        assert_int_not_equal(sweep(k, first), ENDED);
+        assert_int_not_equal(alter(k, first, HISTORY_ACCEPT), KE_NONE);
+        if (is_passed_on)
+            take_logs(k, first);
+        else
+            assert_int_equal(alter(k, second, HISTORY_ACCEPT), KE_NONE);
+        assert_int_equal(sweep(k, first), ENDED);
+        assert_int_equal(sweep(k, second), is_passed_on ? EVENT_KEPT : ENDED);
+        cluster_create_on(k, "t", (int32_t[]){1}, 1);
+    }
+}
+
 // Returns the first one.
 static log_offset add_removals(struct cluster *k, const char *name, int count)
 {
@@ -235,6 +257,7 @@ TEST_GROUP("undo")
         UNDO_TEST(nor_does_one_whose_loss_was_accepted_meanwhile),
         UNDO_TEST(an_undo_waits_for_a_missing_coordinator_until_it_is_accepted_or_its_time_is_over),
         UNDO_TEST(a_coordinator_that_runs_is_awaited_beyond_that_time),
+        UNDO_TEST(an_event_stays_while_its_keeper_owes_a_later_deletion_its_logs),
         UNDO_TEST(trims_push_out_only_those_of_their_own_topic),
         UNDO_TEST(empty_and_short_lived_topics_push_out_only_each_other),
     };
