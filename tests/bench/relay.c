@@ -7,6 +7,7 @@
 // It ends each TCP connection itself, so TCP's windows play no part, and its queues have no limit but the
 // protocol's own. Each direction has a thread that reads and one that writes what is due.
 #include <arpa/inet.h>
+#include <malloc.h>
 #include <netinet/tcp.h>
 #include <pthread.h>
 #include <signal.h>
@@ -193,6 +194,9 @@ int main(int argc, char **argv)
 {
     (void)signal(SIGPIPE, SIG_IGN);
     (void)prctl(PR_SET_TIMERSLACK, 1); // the default would add 50 microseconds to each delay
+    // New pages for every piece would take the processor from the brokers, and only in a run with a delay.
+    (void)mallopt(M_MMAP_THRESHOLD, 2 * READ_BYTES);
+    (void)mallopt(M_TRIM_THRESHOLD, INT32_MAX);
     for (int i = 1; i < argc; i++)
         open_route(argv[i]);
     for (char line[32]; fgets(line, sizeof line, stdin) != NULL;)

@@ -11,6 +11,7 @@ relay.c delays what the brokers send to each other. The clients and the controll
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
 import subprocess
 import time
@@ -18,6 +19,7 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
 from brokers import HOST, Trio, kraft
+from warm_up import warm_up
 
 if TYPE_CHECKING:
     from run import Bench
@@ -28,6 +30,8 @@ FIGURES = [('trips_p50', 'p50 in round trips', -1), ('trips_p99', 'p99 in round 
 LIMITS = [('L6', 'trips_p50', 'L6 p50 in round trips', 1.2), ('L6', 'trips_p99', 'L6 p99 in round trips', 1.5),
           ('L7', 'trips_p50', 'L7 p50 in round trips', 1.6)]
 BATCH_BYTES = 512 << 10
+WINDOW = 64  # batches in flight, so that the producer's own window does not limit the rate at 30 ms
+KAFKA_BUFFERS = {f'{key}.buffer.bytes': -1 for key in ('socket.send', 'socket.receive', 'replica.socket.receive')}  # sized by the kernel
 SETTLE_SECONDS = 5  # a follower notices a longer round trip within four seconds
 
 
@@ -45,9 +49,8 @@ class Zones:
 
 @contextlib.contextmanager
 def zones_of(bench: Bench, peer: str) -> Iterator[Zones]:
-    trio = bench.trio(peer, {'inter.broker.listener.name': 'ZONES', 'replica.socket.receive.buffer.bytes': -1,
-                             'socket.send.buffer.bytes': -1, 'socket.receive.buffer.bytes': -1,
-                             'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,ZONES:PLAINTEXT'})
+    trio = bench.trio(peer, (KAFKA_BUFFERS if peer == 'kafka' else {}) | {
+        'inter.broker.listener.name': 'ZONES', 'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,ZONES:PLAINTEXT'})
     routes = []
     for node in trio.nodes:
         advertised, own = kraft.free_ports(2)
@@ -73,7 +76,7 @@ def produce(bench: Bench, zones: Zones, round_trip_ms: int, load: list[object],
 
 
 def latency(bench: Bench, zones: Zones, round_trip_ms: int, configs: dict[str, int] | None = None) -> dict[str, float]:
-    load: list[object] = ['--batch-bytes', 1024, '--window', 256, '--rate', 2000, '--seconds', 4 if bench.opts.short else 20]
+    load: list[object] = ['--batch-bytes', 1024, '--window', 256, '--rate', 2000, '--seconds', 4 if bench.opts.short else 10]
     result = produce(bench, zones, round_trip_ms, load, configs)
     return result | {f'trips_{p}': result[f'us_{p}'] / 1000 / round_trip_ms for p in ('p50', 'p99')}
 
@@ -83,7 +86,7 @@ def rate(bench: Bench, zones: Zones) -> dict[str, float]:
     results = []
     for round_trip_ms in (0, 30):
         bench.prime(3 * requests * BATCH_BYTES // 2)
-        results.append(produce(bench, zones, round_trip_ms, ['--batch-bytes', BATCH_BYTES, '--window', 32, '--requests', requests]))
+        results.append(produce(bench, zones, round_trip_ms, ['--batch-bytes', BATCH_BYTES, '--window', WINDOW, '--requests', requests]))
     near, distant = (result['gb_per_s'] for result in results)
     return {'gb_per_s': distant, 'undelayed_gb_per_s': near, 'rate_share': distant / near}
 
@@ -95,11 +98,10 @@ LOADS: dict[str, Callable[[Bench, Zones], dict[str, float]]] = {
     'P11': rate}
 
 
-def warm_up(bench: Bench, zones: Zones) -> None:
-    """Kafka compiles the paths of both loads first."""
-    for _ in range(1 if bench.opts.short else 4):
-        produce(bench, zones, 0, ['--batch-bytes', 1024, '--window', 64, '--seconds', 30])
-        produce(bench, zones, 0, ['--batch-bytes', BATCH_BYTES, '--window', 32, '--requests', 1000])
+def warm_round(bench: Bench, zones: Zones) -> float:
+    """Runs both kinds of load, and returns the CPU time of the small requests."""
+    produce(bench, zones, 0, ['--batch-bytes', BATCH_BYTES, '--window', WINDOW, '--requests', 200])
+    return produce(bench, zones, 0, ['--batch-bytes', 1024, '--window', 64, '--seconds', 10])['cpu_us_per_request']
 
 
 def run(bench: Bench, rows: list[str]) -> None:
@@ -107,7 +109,7 @@ def run(bench: Bench, rows: list[str]) -> None:
         clusters = [stack.enter_context(zones_of(bench, peer)) for peer in bench.opts.peers if peer != 'null']
         for zones in clusters:
             if zones.trio.name == 'kafka':
-                warm_up(bench, zones)
+                warm_up(bench, zones.trio, rows[0], functools.partial(warm_round, bench, zones))
         for row in rows:
             for zones in bench.in_turns(clusters):
                 bench.record(row, zones.trio, LOADS[row](bench, zones))

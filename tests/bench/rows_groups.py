@@ -7,6 +7,8 @@ G3   offset commits on 100 connections, all for one group; G3b: each for a group
 G4   memory of one node with 10,000 classic groups of one member and ten offsets; G4b: KIP-848 groups
 """
 import concurrent.futures
+import contextlib
+import itertools
 import json
 import os
 import signal
@@ -15,6 +17,7 @@ import subprocess
 
 import group_wire
 import wire
+from warm_up import warm_up
 
 ROWS = ['G1', 'G2', 'G3', 'G3b', 'G4', 'G4b']
 FIGURES = [('rebalance_ms', 'rebalance ms', -1), ('join_us', 'answer to the join, with the assignor, us', -1)]
@@ -49,17 +52,27 @@ def measure(bench, trio, row, run_number):
     return result | {'cpu_us_per_request': (trio.cpu() - cpu) * 1e6 / result['requests']}
 
 
-def run_replicated(bench, name, rows):
-    with bench.trio(name, SETTINGS) as trio:
-        trio.create_topic(TOPIC, 2 * MEMBERS, replicas=[1])
-        group_wire.coordinator(trio.nodes, 'first')
-        trio.wait_in_sync(group_wire.OFFSETS_TOPIC)
-        warm_ups = 4 if name == 'kafka' else 1
-        for run_number in range(-warm_ups, bench.opts.pairs):
+def run_replicated(bench, names, rows):
+    run_numbers = itertools.count()
+
+    def warm_round():
+        return sum(measure(bench, trios[-1], row, next(run_numbers))['cpu_us_per_request'] for row in rows)
+
+    with contextlib.ExitStack() as stack:
+        trios = []
+        for name in names:
+            trio = stack.enter_context(bench.trio(name, SETTINGS))
+            trios.append(trio)
+            trio.create_topic(TOPIC, 2 * MEMBERS, replicas=[1])
+            group_wire.coordinator(trio.nodes, 'first')
+            trio.wait_in_sync(group_wire.OFFSETS_TOPIC)
+            if name == 'kafka':
+                warm_up(bench, trio, rows[0], warm_round)
+            else:
+                warm_round()
+        for trio in bench.in_turns(trios):
             for row in rows:
-                result = measure(bench, trio, row, run_number)
-                if run_number >= 0:
-                    bench.record(row, trio, result)
+                bench.record(row, trio, measure(bench, trio, row, next(run_numbers)))
 
 
 def add_groups(port, numbers, classic):
@@ -95,9 +108,10 @@ def run_memory(bench, name, row):
 
 def run(bench, rows):
     replicated = [row for row in rows if not row.startswith('G4')]
-    for name in (peer for peer in bench.opts.peers if peer != 'null'):
-        if replicated:
-            run_replicated(bench, name, replicated)
+    names = [peer for peer in bench.opts.peers if peer != 'null']
+    if replicated:
+        run_replicated(bench, names, replicated)
+    for name in names:
         for row in rows:
             if row not in replicated:
                 run_memory(bench, name, row)

@@ -7,8 +7,9 @@ schedule and reads each once. The latency runs from when a record was due to its
 L4  small batches: up to four keyed records each, over 120 partitions, with a linger of 20 ms
 L5  full batches of 64 KiB, over 6 partitions, with rolls and retention
 
-The rates lie on a ladder with four rungs to a doubling. A peer's first turn doubles the rate until the cluster is overloaded, and then
-bisects. Each further turn walks up or down from the last result. A step takes 30 s, or 6 with --short, and is a row, such as L4-2000.
+The rates lie on a ladder with four rungs to a doubling. Short steps first find the rung at which a peer begins: they double the rate until
+the cluster is overloaded, and then bisect. The page cache can absorb such a step, so it is not recorded. Each turn then walks up or down
+from the last result in steps of 60 s, or 6 with --short. Each of these steps is a row, such as L4-2000.
 """
 import contextlib
 import functools
@@ -25,7 +26,7 @@ import certificates
 import kraft
 from rows_production import secured_trio
 from rows_steady import SETTINGS, latencies, retention
-from warm_up import SPREADS, Result, warm_up
+from warm_up import Result, warm_up
 
 
 class Shape(NamedTuple):
@@ -46,7 +47,8 @@ OVERLOADED_US = 50_000  # of the median: a single stall does not end the ladder
 KEPT_UP = 0.98  # of the offered rate
 DOUBLING = 4  # rungs
 SEGMENT_BYTES = 128 << 20
-WARM_SECONDS = 8
+WARM_SECONDS = 12
+SHORT_SECONDS, STEP_SECONDS = 6, 60
 
 
 def rate_at(row: str, rung: int) -> int:
@@ -100,19 +102,23 @@ def walk(step: Callable[[int], Result], rung: int) -> int:
     return rung
 
 
-def measure(bench: Any, trio: Any, row: str, rung: int) -> Result:
+def offer_rung(bench: Any, trio: Any, row: str, seconds: int, rung: int) -> Result:
     trio.wait_in_sync(row)
     os.sync()
-    if result := offer(bench, trio, row, rate_at(row, rung), 6 if bench.opts.short else 30):
+    return offer(bench, trio, row, rate_at(row, rung), seconds)
+
+
+def measure(bench: Any, trio: Any, row: str, rung: int) -> Result:
+    if result := offer_rung(bench, trio, row, SHORT_SECONDS if bench.opts.short else STEP_SECONDS, rung):
         bench.record(f'{row}-{rate_at(row, rung)}', trio, result)
     return result
 
 
-def warm_round(bench: Any, trio: Any, rows: list[str], seconds: int) -> Result:
+def warm_round(bench: Any, trio: Any, rows: list[str], seconds: int) -> float | None:
     results = [offer(bench, trio, row, SHAPES[row].warm_rate, seconds, patience=30) for row in rows]
     if not all(result and result['us_p50'] < OVERLOADED_US for result in results):
-        return {}
-    return {key: sum(result[key] for result in results) / len(rows) for key in SPREADS}
+        return None
+    return sum(result['broker_percent'] for result in results)
 
 
 def run(bench: Any, rows: list[str]) -> None:
@@ -132,9 +138,8 @@ def run(bench: Any, rows: list[str]) -> None:
             else:
                 warm_round(bench, trio, rows, 2)
         for row in rows:
-            best = dict.fromkeys(trios, -1)
+            best = {trio: climb(functools.partial(offer_rung, bench, trio, row, SHORT_SECONDS)) for trio in trios}
             for trio in bench.in_turns(trios):
-                step = functools.partial(measure, bench, trio, row)
-                best[trio] = climb(step) if best[trio] < 0 else walk(step, best[trio])
+                best[trio] = walk(functools.partial(measure, bench, trio, row), max(best[trio], 0))
                 bench.record(row, trio, {'sustained_per_s': rate_at(row, best[trio])})
                 bench.save()

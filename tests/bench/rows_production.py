@@ -22,11 +22,12 @@ from warm_up import Result, warm_up
 LOADS = {'Y5': (1000, 10, 5), 'Y5b': (3000, 1, 40)}  # records a second, records with one key, linger.ms
 ROWS = list(LOADS)
 FIGURES = [('broker_percent', "brokers' CPU, % of a core", -1), ('machine_percent', 'machine busy, %', -1),
-           ('records_per_request', 'records/request', 1), ('warm', 'three rounds agreed (1: yes)', 1), ('warm_up_s', 'warm-up s', -1)]
+           ('records_per_request', 'records/request', 1), ('warm', 'CPU had stopped falling (1: yes)', 1), ('warm_up_s', 'warm-up s', -1)]
 MARKS = [('Y5', 'broker_percent', 'Y5 CPU', 1 / 3, None, -1, ''), ('Y5', 'us_p99', 'Y5 p99', 1 / 2, None, -1, '')]
 
 TOPIC, PARTITIONS, LOOPS = 'orders', 3000, 8
 WARM_SECONDS = 20
+SATURATED_PERCENT = 90  # of the machine. A cold cluster that saturates it has a steady CPU time too
 # Kafka reads all partitions of a session for each fetch, so it gains from many small sessions and from few empty fetches.
 KAFKA_TUNING = {'num.network.threads': 2, 'num.io.threads': 2, 'replica.fetch.wait.max.ms': 5000,
                 'socket.send.buffer.bytes': -1, 'socket.receive.buffer.bytes': -1, 'replica.socket.receive.buffer.bytes': -1,
@@ -68,8 +69,12 @@ def measure(bench: Any, trio: Any, authority: certificates.Authority, row: str, 
 
 
 def warm(bench: Any, trio: Any, authority: certificates.Authority) -> None:
+    def one_round() -> float | None:
+        result = measure(bench, trio, authority, 'Y5', WARM_SECONDS)
+        return result['broker_percent'] if result['machine_percent'] < SATURATED_PERCENT else None
+
     if trio.name == 'kafka':
-        warm_up(bench, trio, 'Y5', lambda: measure(bench, trio, authority, 'Y5', WARM_SECONDS))
+        warm_up(bench, trio, 'Y5', one_round)
     else:
         measure(bench, trio, authority, 'Y5b', 5)
 

@@ -15,6 +15,7 @@ import subprocess
 import group_wire
 import kraft
 import wire
+from warm_up import warm_up
 
 ROWS = ['T1', 'T1b', 'T2', 'T3']
 FIGURES = [('transactions_per_s', 'transactions/s', 1), ('cpu_us_per_transaction', 'CPU us/transaction', -1),
@@ -81,6 +82,8 @@ def run_replicated(bench, names, rows):
             trios.append(stack.enter_context(bench.trio(name, KAFKA_SETTINGS if name == 'kafka' else SETTINGS)))
             for row in rows * (4 if name == 'kafka' else 1):  # warms the cluster up
                 measure(bench, trios[-1], row)
+            if name == 'kafka':  # many producers have the JVM compile sooner
+                warm_up(bench, trios[-1], 'T1', lambda: measure(bench, trios[-1], 'T1b')['cpu_us_per_transaction'])
         for trio in bench.in_turns(trios):
             for row in rows:
                 bench.record(row, trio, measure(bench, trio, row))

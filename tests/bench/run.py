@@ -307,7 +307,7 @@ def main():
     args.add_argument('--build', default=os.path.join(TOP, 'build'), help='build directory')
     args.add_argument('--work', help="directory for the brokers' data, such as a tmpfs (default: the build directory)")
     args.add_argument('--programs', help='build directory of the server that is measured as peer "kraft" (default: --build)')
-    args.add_argument('--warm-seconds', type=float, default=900, help='how long Kafka may take to get warm in Y5, L4 and L5')
+    args.add_argument('--warm-seconds', type=float, default=900, help='how long Kafka may take to get warm in the rows on three nodes that wait for it')
     args.add_argument('--baseline', help='build directory of another Kraft version, measured as peer "baseline"')
     args.add_argument('--kafka', default='', help="folder of Apache Kafka's jars; fetched by Maven when it is missing")
     args.add_argument('--idle', type=float, default=60, help='seconds to wait in M1')

@@ -1,17 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs a load on Kafka until three rounds in a row agree."""
+"""Runs a load on Kafka until its CPU time has stopped falling."""
 import contextlib
 import os
+import statistics
 import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 Result = dict[str, float]
 ROUNDS = 3
-# The largest figure over the smallest. A cold cluster that saturates the machine has a steady CPU time too, so the latency must also agree.
-SPREADS = {'broker_percent': 1.05, 'us_p50': 1.2}
+SPAN_SECONDS = 120
+STEADY = 0.97  # the later CPU time over the earlier one
+
+
+class Round(NamedTuple):
+    ended: float
+    cpu: float | None  # for a fixed amount of work; None if the cluster fell behind
 
 
 def favor_compilers(trio: Any) -> None:
@@ -23,21 +29,24 @@ def favor_compilers(trio: Any) -> None:
                     os.setpriority(os.PRIO_PROCESS, int(task.name), -15)
 
 
-def agree(rounds: list[Result]) -> bool:
-    return len(rounds) == ROUNDS and all(rounds) and all(max(r[key] for r in rounds) <= spread * min(r[key] for r in rounds)
-                                                         for key, spread in SPREADS.items())
+def has_stopped_falling(rounds: list[Round]) -> bool:
+    """A JVM goes on compiling for minutes, and neighbouring rounds agree meanwhile. So the compared rounds lie far apart."""
+    earlier = [r for r in rounds if r.ended <= rounds[-1].ended - SPAN_SECONDS]
+    before, after = ([r.cpu for r in some[-ROUNDS:] if r.cpu is not None] for some in (earlier, rounds))
+    return len(before) == len(after) == ROUNDS and statistics.median(after) >= STEADY * statistics.median(before)
 
 
-def warm_up(bench: Any, trio: Any, row: str, one_round: Callable[[], Result]) -> None:
-    """A round returns nothing if the cluster fell behind. The row ROW-warm-up says whether rounds agreed within --warm-seconds."""
+def warm_up(bench: Any, trio: Any, row: str, one_round: Callable[[], float | None]) -> None:
+    """A round returns its `cpu`. The row ROW-warm-up says whether that stopped falling within --warm-seconds."""
     favor_compilers(trio)
     begun = time.monotonic()
-    rounds: list[Result] = []
-    while not agree(rounds[-ROUNDS:]) and time.monotonic() < begun + bench.opts.warm_seconds:
-        rounds.append(one_round())
-        shown = ' '.join(f'{key}={rounds[-1][key]:.0f}' for key in SPREADS) if rounds[-1] else 'fell behind'
-        print(f'  {trio.name} warm-up round {len(rounds)}: {shown}', file=sys.stderr, flush=True)
-    warm = agree(rounds[-ROUNDS:])
+    rounds: list[Round] = []
+    while not has_stopped_falling(rounds) and time.monotonic() < begun + bench.opts.warm_seconds:
+        cpu = one_round()
+        rounds.append(Round(time.monotonic(), cpu))
+        shown = 'fell behind' if cpu is None else f'CPU {cpu:.4g}'
+        print(f'  {trio.name} warm-up after {rounds[-1].ended - begun:.0f} s: {shown}', file=sys.stderr, flush=True)
+    warm = has_stopped_falling(rounds)
     if not warm:
         print(f'  {trio.name} is NOT warm, so its figures are no fair comparison: raise --warm-seconds', file=sys.stderr, flush=True)
     bench.record(f'{row}-warm-up', trio, {'warm': int(warm), 'warm_up_s': time.monotonic() - begun})
