@@ -30,7 +30,8 @@ FIGURES = [('trips_p50', 'p50 in round trips', -1), ('trips_p99', 'p99 in round 
 LIMITS = [('L6', 'trips_p50', 'L6 p50 in round trips', 1.2), ('L6', 'trips_p99', 'L6 p99 in round trips', 1.5),
           ('L7', 'trips_p50', 'L7 p50 in round trips', 1.6)]
 BATCH_BYTES = 512 << 10
-WINDOW = 64  # batches in flight, so that the producer's own window does not limit the rate at 30 ms
+# Kafka serves one request of a connection at a time, so a single producer would measure that limit instead of the replication.
+PRODUCERS: list[object] = ['--conns', 64, '--window', 1]
 KAFKA_BUFFERS = {f'{key}.buffer.bytes': -1 for key in ('socket.send', 'socket.receive', 'replica.socket.receive')}  # sized by the kernel
 SETTLE_SECONDS = 5  # a follower notices a longer round trip within four seconds
 
@@ -76,7 +77,7 @@ def produce(bench: Bench, zones: Zones, round_trip_ms: int, load: list[object],
 
 
 def latency(bench: Bench, zones: Zones, round_trip_ms: int, configs: dict[str, int] | None = None) -> dict[str, float]:
-    load: list[object] = ['--batch-bytes', 1024, '--window', 256, '--rate', 2000, '--seconds', 4 if bench.opts.short else 10]
+    load: list[object] = ['--batch-bytes', 1024, '--conns', 128, '--window', 4, '--rate', 2000, '--seconds', 4 if bench.opts.short else 10]
     result = produce(bench, zones, round_trip_ms, load, configs)
     return result | {f'trips_{p}': result[f'us_{p}'] / 1000 / round_trip_ms for p in ('p50', 'p99')}
 
@@ -86,7 +87,7 @@ def rate(bench: Bench, zones: Zones) -> dict[str, float]:
     results = []
     for round_trip_ms in (0, 30):
         bench.prime(3 * requests * BATCH_BYTES // 2)
-        results.append(produce(bench, zones, round_trip_ms, ['--batch-bytes', BATCH_BYTES, '--window', WINDOW, '--requests', requests]))
+        results.append(produce(bench, zones, round_trip_ms, ['--batch-bytes', BATCH_BYTES, *PRODUCERS, '--requests', requests]))
     near, distant = (result['gb_per_s'] for result in results)
     return {'gb_per_s': distant, 'undelayed_gb_per_s': near, 'rate_share': distant / near}
 
@@ -100,8 +101,8 @@ LOADS: dict[str, Callable[[Bench, Zones], dict[str, float]]] = {
 
 def warm_round(bench: Bench, zones: Zones) -> float:
     """Runs both kinds of load, and returns the CPU time of the small requests."""
-    produce(bench, zones, 0, ['--batch-bytes', BATCH_BYTES, '--window', WINDOW, '--requests', 200])
-    return produce(bench, zones, 0, ['--batch-bytes', 1024, '--window', 64, '--seconds', 10])['cpu_us_per_request']
+    produce(bench, zones, 0, ['--batch-bytes', BATCH_BYTES, *PRODUCERS, '--requests', 200])
+    return produce(bench, zones, 0, ['--batch-bytes', 1024, *PRODUCERS, '--seconds', 10])['cpu_us_per_request']
 
 
 def run(bench: Bench, rows: list[str]) -> None:
