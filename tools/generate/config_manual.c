@@ -112,12 +112,7 @@ static const char sources[] =
     "`listener.name.ssl_host.ssl.client.auth`.\n"
     "\n"
     "To reveal typing mistakes, the node warns about each `KAFKA_` or `KRAFT_` variable that matches no\n"
-    "key. The node does not warn about these variables:\n"
-    "\n"
-    "- variables for the JVM, such as `KAFKA_HEAP_OPTS`;\n"
-    "- variables that `kraft-admin` reads;\n"
-    "- variables that Kubernetes sets to give the address of a Service;\n"
-    "- variables that a config value refers to with `${env:NAME}`.\n"
+    "key. Variables with another known purpose, such as `KAFKA_HEAP_OPTS`, cause no warning.\n"
     "\n"
     "A node does not start if a value is invalid, or if two keys contradict each other. In the\n"
     "following cases, the node starts but logs a warning:\n"
@@ -274,6 +269,13 @@ static void print_heading(const char *title, enum config_kind kind)
                : "| Key | Default | Broker key that sets the default | Meaning |\n|---|---|---|---|\n");
 }
 
+// Kraft does not enforce the first two rules, and the descriptions put the third into words.
+static bool is_needless(const char *valid)
+{
+    return same_text(valid, "non-empty list") || same_text(valid, "non-null string") ||
+           same_text(valid, "[partitionId]:[brokerId],[partitionId]:[brokerId],...");
+}
+
 // Puts Kafka's notation for numbers, "[1,...]" or "[1,...,9]", into words.
 static void print_valid(const char *valid)
 {
@@ -308,7 +310,7 @@ static void print_row(const struct config_key *k)
     } else if (k->flags & CONFIG_BROKER_ONLY) {
         fputs(" *Brokers only.*", stdout);
     }
-    if (k->valid) {
+    if (k->valid && !is_needless(k->valid)) {
         print_valid(k->valid);
     } else if (!k->value && k->type != CONFIG_STRING) { // elsewhere the default shows the type
         printf(" Type: %s.", types[k->type]);
