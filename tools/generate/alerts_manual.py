@@ -7,6 +7,7 @@ import sys
 from pathlib import Path
 
 from problems_manual import problems, procedure, sentence
+from term_links import link_terms
 
 RULES = Path(__file__).resolve().parents[2] / 'deploy/monitoring/alerts.yml'
 SEPARATOR = '- alert: '
@@ -14,7 +15,7 @@ INTRO = '''# Alerts
 
 <!-- Generated: tools/generate/alerts_manual.py > docs/repair/alerts.md -->
 
-`deploy/monitoring/alerts.yml` has these rules [for Prometheus](../operate/monitoring.md#prometheus-and-grafana). Critical alerts are in bold.
+`deploy/monitoring/alerts.yml` has the following alert rules [for Prometheus](../operate/monitoring.md#prometheus-and-grafana). Critical alerts are in bold.
 Each rule's `runbook` annotation says what to do, so the notification of an alert has the remedy too.'''
 OWN_REMEDY = '''
 ## Alerts with a remedy of their own
@@ -65,7 +66,8 @@ def print_page(rules: list[str]) -> None:
     print(INTRO, OWN_REMEDY, sep='\n')
     for rule in rules:
         if not codes_of(rule):
-            print(f'| {name_of(rule)} | {annotation(rule, "description")} | {annotation(rule, "runbook")} |')
+            cells = [link_terms(annotation(rule, key), '..') for key in ('description', 'runbook')]
+            print(f'| {name_of(rule)} | {" | ".join(cells)} |')
     print(PROBLEM_REMEDY)
     print(', '.join(name_of(rule) for rule in rules if codes_of(rule)) + '.')
 

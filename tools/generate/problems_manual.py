@@ -6,17 +6,22 @@ import sys
 from pathlib import Path
 from typing import NamedTuple
 
+from term_links import link_terms
+
 TABLE = Path(__file__).resolve().parents[2] / 'core/health/problem_list.h'
 INTRO = '''# Problems
 
 <!-- Generated: tools/generate/problems_manual.py > docs/repair/problems.md -->
 
-[`kraft-admin health`](troubleshooting.md), the console, the metric `kraft_problems` and the log identify problems by these codes, which never change.
-`health` fills in the real names, and the [alerts](alerts.md) repeat the next steps. A linked code leads to a longer procedure.'''
+[`kraft-admin health`](troubleshooting.md), the console, the metric `kraft_problems` and the log identify problems by the codes on this page.
+These codes never change.
+`health` prints real values in place of N, TOPIC and the like. The [alerts](alerts.md) give the same next steps as this page.
+A linked code leads to a longer procedure.'''
 SECTIONS = {
-    'CRITICAL': ('Critical', 'Reads or writes have stopped, records were lost, or the next restart will cause either. `health` exits with 1.'),
-    'FAILING': ('Warnings that fail `health`', 'Fix these problems before you restart another node. `health` exits with 1.'),
-    'WARNING': ('Other warnings', '`health` lists these warnings, but exits with 0. Some need quick action, such as `commit_beyond_end`.'),
+    'CRITICAL': ('Critical', 'A problem is critical if it stops reads or writes, if it has lost records, or if it will do such harm at the next restart. '
+                 '`health` then exits with 1.'),
+    'FAILING': ('Warnings that fail `health`', 'Fix the following problems before you restart another node. They make `health` exit with 1.'),
+    'WARNING': ('Other warnings', '`health` lists the following warnings, but exits with 0. Some of them need quick action, such as `commit_beyond_end`.'),
 }
 NAMES = {'{count}': 'N', '{node}': 'ID', '{topic}': 'TOPIC', '{partition}': 'PARTITION', '{mirror}': 'MIRROR', '{replicas}': 'N'}
 # The pages of the guide that have a longer procedure, each with its problems.
@@ -91,7 +96,8 @@ def main() -> None:
                 names_node = '{node}' in problem.one and '{detail}' not in problem.one
                 page = procedure(problem.code)
                 code = f'[`{problem.code}`](../{page})' if page else f'`{problem.code}`'
-                print(f'| {code} | {sentence(problem.one if names_node else problem.many)} | {sentence(problem.next_step)} |')
+                cells = [link_terms(sentence(text), '..') for text in (problem.one if names_node else problem.many, problem.next_step)]
+                print(f'| {code} | {" | ".join(cells)} |')
 
 
 if __name__ == '__main__':

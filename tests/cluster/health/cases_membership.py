@@ -28,7 +28,7 @@ def forced_change_of_the_nodes_password(cluster, operator):
 def forced_first_acl_on_the_cluster(cluster, operator, tmp_path):
     brokers = node_logins.start(cluster, OPEN, controllers=1, brokers=1)
     kraft.admin(brokers[11].address, 'acls', 'add', '--principal', 'User:ops', '--operation', 'alter', '--cluster', '--force')
-    assert operator.sees(brokers[11], '--timeout', '2').startswith('node 11 may not act as a node')
+    assert operator.sees(brokers[11], '--timeout', '2').startswith('node 11 lacks the ClusterAction right')
     operator.follows()
     node_logins.on_controller(brokers.controllers[0], tmp_path, 'acls', 'add', '--principal', 'User:alice', '--operation', 'cluster-action', '--cluster')
 
