@@ -132,13 +132,17 @@ void help_print_reference(FILE *out, const struct args_program *p)
     print_option_rows(out, p, p->options);
     print_option_rows(out, p, help_options);
     print_paragraphs(out, p->footer);
-    fputs("\n[Tools](../tools.md) has what the programs share, and details of some commands.\n", out);
+    fputs("\n[Tools](../tools.md) describes what all of Kraft's programs have in common, and gives details "
+          "of some commands.\n",
+          out);
 
     for (size_t i = 0; p->sections && p->sections[i].title; i++) {
         begin_page(out, p->sections[i].title);
         fprintf(out, "\nThese commands of `%s` also take its [common options](%s.md#common-options).\n",
                 p->name, p->name);
-        fputs("An operand such as `TOPIC` stands for the option of the same name, if there is one.\n", out);
+        fputs("If a command has both an operand such as `TOPIC` and an option such as `--topic`, you can use "
+              "either.\n",
+              out);
         print_commands(out, p, i);
     }
 }

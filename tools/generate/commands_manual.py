@@ -9,6 +9,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+from term_links import link_terms
+
 TOP = Path(__file__).resolve().parents[2]
 PROGRAMS = ('kraft-admin', 'kraft-dump', 'kraft-format', 'kraft-server')
 NOTE = '<!-- Generated from the option tables: tools/generate/commands_manual.py -->'
@@ -21,7 +23,8 @@ def synopsis(section: str) -> str:
         return f'{blocks[0]}\n\n{", ".join(links)}\n'
     if not (usage := re.search(r'```text\n(.*) \[OPTION\].*\n```', section)):
         return section
-    kept = [section[:usage.end()]]
+    heading, purpose = section[:usage.start()].rstrip('\n').split('\n\n', 1)
+    kept = [heading, link_terms(purpose, '../..'), usage[0]]
     if options := re.findall(r'^\| (`-.*?`) \| ', section, re.M):
         kept.append('Options: ' + ', '.join(option.replace('`, `', '`/`').replace('\\|', '|') for option in options))
     kept += [block for block in blocks if block.startswith('```sh') and block != f'```sh\n{usage[1]}\n```']
@@ -31,7 +34,7 @@ def synopsis(section: str) -> str:
 def abridge(page: str, program: str) -> str:
     head, *sections = page.split('\n## ')
     if '```text' not in head:  # a program without commands has its options there
-        head += f"`--help` after a command, or `man {program}`, explains its options and defaults.\n"
+        head += f"To see what the options of a command mean, put `--help` after the command, or run `man {program}`.\n"
     return '\n## '.join([head, *map(synopsis, sections)])
 
 

@@ -246,8 +246,9 @@ int main(int argc, char **argv)
         .aliases = aliases,
         .complete = admin_complete,
         .footer =
-            "Nouns may be singular, as in 'topic list'. SECONDS, MS and BYTES take units, such as 7d or "
-            "50MB. A FILE of - is standard input or output.\n"
+            "The first word of a command may be singular, as in 'topic list'. Values for SECONDS, MS and "
+            "BYTES may have a unit, such as 7d or 50MB. In place of a FILE, - means standard input or "
+            "output.\n"
             "Exit status: 0 success, 1 refused by the cluster, 2 bad command line, 3 no server reachable.",
     };
     struct args args;

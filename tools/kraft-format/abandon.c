@@ -61,7 +61,7 @@ static const struct args_option options[] = {
 
 const struct format_command format_abandon_command = {
     .args = {.name = "abandon",
-             .purpose = "let a broker follow the old controllers again after recover",
+             .purpose = "undo 'recover' on a broker, so that it follows the old controllers",
              .options = options,
              .example = "kraft-format abandon -c broker.properties",
              .details =

@@ -48,7 +48,7 @@ static const struct args_option options[] = {
 
 const struct format_command format_export_command = {
     .args = {.name = "export",
-             .purpose = "store the metadata of a node that cannot run, for recover or restore",
+             .purpose = "save a stopped node's metadata in a file for 'recover' or 'restore'",
              .options = options,
              .example = "kraft-format export -c broker.properties --file node4.copy",
              .details = "The file holds SCRAM keys and secret configs."},

@@ -59,7 +59,7 @@ static const struct args_option options[] = {
 
 const struct format_command format_reclaim_command = {
     .args = {.name = "reclaim",
-             .purpose = "let a replaced disk take its node id back",
+             .purpose = "let a node start on its old disk again after the disk was replaced",
              .options = options,
              .example = "kraft-format reclaim -c server.properties",
              .details =

@@ -11,21 +11,24 @@
 #define DEV_CONSOLE_PORT 9404
 
 static const struct args_option options[] = {
-    {"override", "KEY=VALUE", "override a key of the file; repeatable"},
+    {"override", "KEY=VALUE", "override a key of the config file; repeatable"},
     {"check-config", NULL, "validate the configuration, print any warnings and exit"},
     {"health", NULL,
-     "ask the running node of this configuration whether it is ready: exit 0 if it is, 1 if not; the file "
-     "defaults to $KRAFT_HEALTH_PROPERTIES, and then the image's topics must be made too"},
+     "ask the node that runs with this config file whether it is ready: exit 0 if it is, 1 if not. Without a "
+     "file, use the file in $KRAFT_HEALTH_PROPERTIES, and also check that the container has created its "
+     "initial topics"},
     {"log-file", "FILE", "log to FILE instead of standard error; SIGHUP reopens it"},
     {"debug", NULL, "log at DEBUG level"},
     {"disk-replaced", NULL, "confirm that this voter of a static quorum starts on a new, empty disk"},
     {"dev", NULL,
-     "run a cluster for development on 127.0.0.1, without a file or a format; once it is ready, its "
-     "addresses are printed as a line of JSON"},
-    {"port", "PORT", "with --dev: the port for clients (default: 9092; 0: a free one)"},
-    {"console-port", "PORT", "with --dev: the port of the console (default: 9404, or 0 with --port 0)"},
+     "run a cluster for development on 127.0.0.1, without a config file and without formatting. Once the "
+     "cluster is ready, print its addresses as a line of JSON"},
+    {"port", "PORT", "with --dev: the port for clients (default: 9092); 0 picks a free port"},
+    {"console-port", "PORT", "with --dev: the port of the web console (default: 9404, or 0 with --port 0)"},
     {"data", "DIR", "with --dev: keep the data in DIR (default: a temporary directory, deleted at the end)"},
-    {"apply", "FILE", "with --dev: run kraft-admin apply --fit dev on this file or folder first; repeatable"},
+    {"apply", "FILE",
+     "with --dev: create the topics and other resources that this file or folder describes, as kraft-admin "
+     "apply --fit dev does; repeatable"},
     {"nodes", "1|3", "with --dev: the number of nodes, which take consecutive ports (default: 1)"},
     {0},
 };
@@ -35,10 +38,11 @@ static const struct args_command serve = {
     .purpose = "run a broker, a controller or both, as set by process.roles",
     .options = options,
     .operands = "server.properties",
-    .details = "Environment variables that start with KRAFT_ or KAFKA_ also set keys: KRAFT_NODE_ID=1 means "
-               "node.id=1 (write _ for a dot, __ for _ and ___ for -). They override the file, and "
-               "--override overrides them.\n\nSIGTERM or SIGINT starts a controlled shutdown. A second "
-               "signal stops the node immediately.",
+    .details =
+        "Environment variables that start with KRAFT_ or KAFKA_ also set keys: KRAFT_NODE_ID=1 means "
+        "node.id=1 (write _ for a dot, __ for _ and ___ for -). These variables override the config file, "
+        "and --override overrides the variables.\n\nSIGTERM or SIGINT starts a controlled shutdown. A second "
+        "signal stops the node immediately.",
     .example = "kraft-format --config server.properties --cluster-id $(kraft-format random-uuid) "
                "--standalone\nkraft-server server.properties\nkraft-server --dev"};
 static const struct args_command *const no_commands[] = {NULL};

@@ -287,7 +287,7 @@ const struct admin_verb apply_verbs[] = {
                  "kraft-admin apply kafka/ --check"},
      run_apply},
     {{.name = "export",
-      .purpose = "print topics, users, ACLs and quotas as a file for apply",
+      .purpose = "print topics, users, ACLs and quotas as a file that 'apply' reads",
       .options = export_options,
       .details = "Passwords and internal topics are left out.",
       .example = "kraft-admin export > cluster.yaml"},

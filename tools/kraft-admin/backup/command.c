@@ -260,7 +260,7 @@ static const struct args_option expire_options[] = {
 const struct admin_verb backup_verbs[] = {
     {{.name = "backup create",
       .positional = "LOCATION [TOPIC]...",
-      .purpose = "store a snapshot of the cluster in a directory or S3",
+      .purpose = "back up the cluster as a snapshot in a directory or in S3",
       .options = create_options,
       .flags = ADMIN_CHANGES | ADMIN_TABLES | ADMIN_OFFLINE,
       .details = "It reads like a consumer, and adds only the records that the location lacks. Commits of "
@@ -272,7 +272,7 @@ const struct admin_verb backup_verbs[] = {
      backup_create},
     {{.name = "backup restore",
       .positional = "LOCATION [TOPIC]...",
-      .purpose = "bring back a snapshot of the cluster, or single topics",
+      .purpose = "restore the cluster or single topics from a backup",
       .options = restore_options,
       .flags = ADMIN_CHANGES | ADMIN_TABLES | ADMIN_OFFLINE,
       .details = "With --at, it restores that snapshot, and pauses retention until 'kraft-admin cleanup "
@@ -294,7 +294,7 @@ const struct admin_verb backup_verbs[] = {
      backup_list},
     {{.name = "backup verify",
       .positional = "LOCATION",
-      .purpose = "read the files of snapshots, and name damaged records",
+      .purpose = "read the files of a backup, and name any corrupt records",
       .options = verify_options,
       .flags = ADMIN_TABLES | ADMIN_OFFLINE,
       .details = "It needs no cluster, and reads a shared file once. It exits with 1 if a file is damaged or "
@@ -303,7 +303,7 @@ const struct admin_verb backup_verbs[] = {
      backup_verify},
     {{.name = "backup expire",
       .positional = "LOCATION",
-      .purpose = "delete old snapshots, and the files that no other needs",
+      .purpose = "delete a backup's old snapshots, and the files that only they use",
       .options = expire_options,
       .flags = ADMIN_CHANGES | ADMIN_OFFLINE,
       .details = "It needs no cluster. A snapshot stays if either option keeps it, and so do each cluster's "

@@ -264,7 +264,7 @@ static const struct args_option pin_options[] = {{"topic", "NAME", "the topic; r
 const struct admin_verb autopilot_verbs[] = {
     {{.name = "autopilot",
       .flags = ADMIN_TABLES,
-      .purpose = "show what the autopilot does, would do and waits for",
+      .purpose = "show the autopilot's running, proposed and waiting replica moves",
       .options = show_options,
       .example = "kraft-admin autopilot"},
      show},
@@ -277,7 +277,7 @@ const struct admin_verb autopilot_verbs[] = {
      set_mode},
     {{.name = "autopilot pause",
       .flags = ADMIN_CHANGES,
-      .purpose = "let the autopilot start no more moves",
+      .purpose = "stop the autopilot from starting new replica moves",
       .example = "kraft-admin autopilot pause"},
      pause_moves},
     {{.name = "autopilot resume",
@@ -302,7 +302,7 @@ const struct admin_verb autopilot_verbs[] = {
      unpin},
     {{.name = "autopilot confirm",
       .flags = ADMIN_CHANGES,
-      .purpose = "let the autopilot heal although many brokers are down",
+      .purpose = "let the autopilot replace replicas although many brokers are down",
       .details =
           "It holds still while a large rack or over a third of the brokers is down. This confirms that "
           "the brokers that are down now are lost.",

@@ -511,7 +511,7 @@ const struct admin_verb brokers_verbs[] = {
     {{.name = "brokers demote",
       .flags = ADMIN_CHANGES,
       .positional = "BROKER",
-      .purpose = "take a running broker out of the way of writes, without moving data",
+      .purpose = "demote a running broker, so that writes do not wait for it",
       .details = "The broker gives up its leaderships, leaves the ISRs that can do without it, and goes on "
                  "copying. The "
                  "command waits for that. The demotion outlasts restarts, until --end.",

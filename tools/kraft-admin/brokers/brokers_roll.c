@@ -547,7 +547,7 @@ const struct admin_verb roll_verbs[] = {
     {{.name = "brokers rolling-restart",
       .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "[BROKER]...",
-      .purpose = "restart one node or rack at a time, each when that is safe",
+      .purpose = "restart one node or rack at a time, as soon as it is safe to stop",
       .options = options,
       .details = "{id}, {host} and {port} in the command are replaced. The command also gets $NODE_ID, "
                  "$NODE_HOST, $NODE_PORT and $NODE_RACK. It has no time limit. No step begins while a node "

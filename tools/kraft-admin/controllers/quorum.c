@@ -367,7 +367,7 @@ const struct admin_verb quorum_verbs[] = {
      quorum_remove},
     {{.name = "quorum replace",
       .flags = ADMIN_CHANGES,
-      .purpose = "give a voter's place to a controller on a new disk or machine",
+      .purpose = "replace a voter with a controller on a new disk or machine",
       .options = replace_options,
       .positional = "NODE",
       .details = "First format the new controller with --no-initial-controllers and start it. If the command "
@@ -377,7 +377,7 @@ const struct admin_verb quorum_verbs[] = {
     {{.name = "quorum unregister",
       .flags = ADMIN_CHANGES,
       .positional = "NODE",
-      .purpose = "forget a stopped controller that is no longer a voter",
+      .purpose = "unregister a stopped controller that is no longer a voter",
       .options = unregister_options,
       .example = "kraft-admin quorum unregister 2"},
      quorum_unregister},

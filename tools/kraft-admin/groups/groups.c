@@ -466,7 +466,7 @@ const struct admin_verb groups_verbs[] = {
       .flags = ADMIN_CHANGES,
       .positional = "GROUP [MEMBER]...",
       .refuses_repeats = true,
-      .purpose = "remove members before their session times out",
+      .purpose = "remove members from a group before their sessions time out",
       .options = remove_members_options,
       .example = "kraft-admin groups remove-members billing --member billing-3"},
      run_remove_members},

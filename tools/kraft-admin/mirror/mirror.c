@@ -397,7 +397,7 @@ const struct admin_verb mirror_verbs[] = {
       .flags = ADMIN_CHANGES,
       .positional = "MIRROR",
       .refuses_repeats = true,
-      .purpose = "stop copying for now; the topics stay read-only",
+      .purpose = "pause a mirror's copying; the copied topics stay read-only",
       .options = name_options,
       .example = "kraft-admin mirror pause dr"},
      pause_mirror},
@@ -405,7 +405,7 @@ const struct admin_verb mirror_verbs[] = {
       .flags = ADMIN_CHANGES,
       .positional = "MIRROR",
       .refuses_repeats = true,
-      .purpose = "end a pause, undo a switch, or retry stopped partitions",
+      .purpose = "end a mirror's pause, cancel a switchover, or retry stopped copying",
       .options = name_options,
       .details = "A partition stops again if the cause is still there; 'mirror recopy' copies it anew.",
       .example = "kraft-admin mirror resume dr"},
@@ -414,7 +414,7 @@ const struct admin_verb mirror_verbs[] = {
       .flags = ADMIN_CHANGES,
       .positional = "MIRROR",
       .refuses_repeats = true,
-      .purpose = "forget a mirror; no topic is deleted",
+      .purpose = "delete a mirror, but keep the topics that it has copied",
       .options = delete_options,
       .details =
           "Promote it first, or pause it and delete its topics. Without --force, it waits up to 20 seconds "

@@ -358,7 +358,7 @@ const struct admin_verb mirror_drill_verbs[] = {
       .flags = ADMIN_CHANGES,
       .positional = "MIRROR",
       .refuses_repeats = true,
-      .purpose = "make the copies writable for a test, without touching the source",
+      .purpose = "make mirrored topics writable for a test; the source is untouched",
       .options = drill_options,
       .details = "The topics behave as after 'mirror promote --force', but nothing is compacted, uploaded or "
                  "deleted, so that 'mirror discard' can take the test back.",
@@ -368,7 +368,7 @@ const struct admin_verb mirror_drill_verbs[] = {
       .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "MIRROR",
       .refuses_repeats = true,
-      .purpose = "drop the writes of a drill, and follow the source again",
+      .purpose = "drop the writes of a drill, and copy from the source cluster again",
       .options = discard_options,
       .details = "The logs are cut where the drill began, and only what is new is copied. Stop the drill's "
                  "clients first.",

@@ -280,7 +280,7 @@ const struct admin_verb mirror_promote_verbs[] = {
       .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "MIRROR",
       .refuses_repeats = true,
-      .purpose = "stop copying and make the topics writable",
+      .purpose = "stop a mirror's copying, and make the copied topics writable",
       .options = options,
       .details =
           "Without --force, it waits until the source takes no more writes and the copies have caught up. "

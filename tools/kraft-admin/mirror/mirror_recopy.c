@@ -138,7 +138,7 @@ const struct admin_verb mirror_recopy_verbs[] = {
     {{.name = "mirror recopy",
       .flags = ADMIN_CHANGES,
       .positional = "MIRROR TOPIC",
-      .purpose = "copy a partition anew, such as one that has stopped",
+      .purpose = "copy a mirrored partition anew, as when its copying has stopped",
       .options = options,
       .details =
           "Its records move to cutoff files, which take their room until you remove them. The copy then "

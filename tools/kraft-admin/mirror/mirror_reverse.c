@@ -473,7 +473,7 @@ const struct admin_verb mirror_reverse_verbs[] = {
       .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "MIRROR",
       .refuses_repeats = true,
-      .purpose = "make this cluster the writable one, and its source the mirror",
+      .purpose = "swap a mirror's direction, so that this cluster takes the writes",
       .options = options,
       .details =
           "Run it on the cluster that has the mirror; the source must be Kraft. It shows a plan, makes the "

@@ -304,7 +304,7 @@ const struct admin_verb mirror_status_verbs[] = {
     {{.name = "mirror status",
       .flags = ADMIN_TABLES,
       .positional = "[MIRROR] [TOPIC]",
-      .purpose = "show mirrors, their lag, and why partitions have stopped",
+      .purpose = "show mirrors, their lag, and why copying has stopped",
       .options = options,
       .details =
           "LAG counts the offsets that the source was ahead when it last answered. TIME-LAG is the time "

@@ -377,7 +377,7 @@ const struct admin_verb acls_verbs[] = {
      acls_remove},
     {{.name = "acls explain",
       .flags = ADMIN_TABLES,
-      .purpose = "show which rule allows or denies an operation",
+      .purpose = "show which ACL or setting allows or denies an operation",
       .options = explain_options,
       .details = REPEATABLE,
       .example = "kraft-admin acls explain --principal User:alice --operation write --topic orders"},

@@ -81,7 +81,7 @@ const struct admin_verb log_dirs_retry_verbs[] = {
     {{.name = "log-dirs retry",
       .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "BROKER",
-      .purpose = "bring repaired log directories back; the broker restarts in place",
+      .purpose = "restart a broker so that it uses its repaired log directories again",
       .options = options,
       .example = "kraft-admin log-dirs retry 2"},
      log_dirs_retry},

@@ -79,7 +79,7 @@ const struct admin_verb tier_adopt_verbs[] = {
     {{.name = "tier adopt",
       .flags = ADMIN_CHANGES,
       .positional = "BROKER",
-      .purpose = "make a new or emptied bucket or directory the cluster's store",
+      .purpose = "make a new or emptied bucket or directory the cluster's object store",
       .options = options,
       .details =
           "The store gets a new identity, so brokers stop using any other. Objects that it lacks count "

@@ -270,7 +270,7 @@ const struct admin_verb tier_status_verbs[] = {
     {{.name = "tier status",
       .flags = ADMIN_TABLES,
       .positional = "[TOPIC]",
-      .purpose = "show local and remote sizes, upload lag and errors of the store",
+      .purpose = "show tiered topics' sizes and upload lag, and object store errors",
       .options = options,
       .details =
           "LOCAL is the size on the leader. PENDING is that of the closed segments that are not uploaded, "

@@ -87,14 +87,14 @@ const struct admin_verb history_verbs[] = {
     {{.name = "history",
       .flags = ADMIN_TABLES,
       .positional = "[ID]",
-      .purpose = "list what can be undone or accepted; with --since, all that changed",
+      .purpose = "list the history of deletions and losses; with --since, all changes",
       .options = list_options,
       .example = "kraft-admin history\nkraft-admin history 412\nkraft-admin history --since 12h"},
      list},
     {{.name = "undo",
       .flags = ADMIN_CHANGES | ADMIN_TABLES,
       .positional = "[ID...]",
-      .purpose = "bring back what entries of the history removed",
+      .purpose = "bring back the topics, records or offsets that the history lists",
       .options = undo_options,
       .details =
           "It exits with 0 only when all is back. If --timeout passes first, the cluster goes on, and "
@@ -109,7 +109,7 @@ const struct admin_verb history_verbs[] = {
     {{.name = "accept",
       .flags = ADMIN_CHANGES,
       .positional = "ID...",
-      .purpose = "close entries of the history, and erase what is kept for them",
+      .purpose = "make events in the history final, and erase the data kept for undo",
       .options = accept_options,
       .details =
           "The letters at the end of an id change when its entry does, and the former id is then refused. "
