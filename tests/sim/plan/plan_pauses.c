@@ -78,7 +78,7 @@ const struct pause_promise pause_promises[] = {
     {"SIGTERM", "a retry", RETRY_MS, false, 0, ANYWHERE, stops},
     {"The process dies", "about 0.1 s", ABOUT(100), false, 0, ANYWHERE, deaths},
     {"A follower is silent", "about 0.3 s", ABOUT(300), false, 0, ELSEWHERE, silent_follower},
-    {"The same, and it is the active controller", "under 1 s", 999, false, 0, AT(ON_FOLLOWER),
+    {"A silent follower is also the active controller", "under 1 s", 999, false, 0, AT(ON_FOLLOWER),
      silent_follower},
     {"A follower is cut from the leader alone", "about 0.3 s", ABOUT(300), false, 0, ELSEWHERE, cut_follower},
     {"The active controller is cut from the leader alone", "about 1 s", ABOUT(1000), false, 0,
