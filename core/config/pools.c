@@ -5,7 +5,7 @@
 const struct pool_spec pool_specs[POOL_KINDS] = {
     [POOL_RAFT_LOG] = {"raft-log", 1, "", "Writes and syncs the metadata log in order."},
     [POOL_APPLY] = {"apply", 0, "Two per log directory, less one",
-                    "Applies images to partitions in order, so that a stuck disk cannot stop heartbeats."},
+                    "Applies metadata changes to the replicas, so that a stuck disk delays no heartbeat."},
     [POOL_FAILOVER] =
         {"failover", 0, "One per core, from 2 to 16",
          "Loads and truncates logs and reviews the ISR, so that lagging readers cannot delay a failover."},
@@ -22,8 +22,8 @@ const struct pool_spec pool_specs[POOL_KINDS] = {
     [POOL_WRITE_BEHIND] = {"write-behind", 1, "per log directory", "Hands appends to the disk."},
     [POOL_FILES] =
         {"files", 2, "per log directory",
-         "Creates the files that appends wait for, even while a roll waits for a sync. One of them also "
-         "retires the logs of deleted replicas."},
+         "Creates the segment files that appends wait for. One thread also renames the directories of "
+         "deleted replicas."},
     [POOL_DISK_CHECK] = {"disk-check", 0, "One per log directory",
                          "Tests whether a busy disk still responds."},
     [POOL_CLEANER] = {"cleaner", 16, "", "Compacts logs."},
@@ -44,7 +44,7 @@ const struct pool_spec pool_specs[POOL_KINDS] = {
     [POOL_TIER_SCAN] = {"tier-scan", 1, "", "Measures the upload backlog, even while the store hangs."},
     [POOL_TIER_LEASE] =
         {"tier-presence", 1, "",
-         "Shows the broker to [clones of the cluster](tiering.md#presence) and watches for them."},
+         "Writes and reads the objects that reveal a [clone of the cluster](tiering.md#presence)."},
     [POOL_GROUP] = {"group", 1, "", "Matches regex subscriptions."},
     [POOL_SHARE] = {"share", 1, "", "Reserved for the share coordinator."},
     [POOL_TXN] = {"txn", 1, "", "Matches the patterns of ListTransactions."},
@@ -52,7 +52,8 @@ const struct pool_spec pool_specs[POOL_KINDS] = {
                     "Reports on replicas and lag, so that monitoring delays no flush or read."},
     [POOL_AUTOPILOT] = {"autopilot", 1, "",
                         "Plans moves on the active controller, so that no heartbeat waits."},
-    [POOL_HEALTH] = {"health", 1, "", "Examines the metadata on a controller, for the same reason."},
+    [POOL_HEALTH] = {"health", 1, "",
+                     "Checks the cluster's health on a controller, so that no heartbeat waits."},
     [POOL_CONSOLE] = {"console", 1, "",
                       "Checks the console's logins, and unpacks and searches records for it."},
     [POOL_SCHEMAS] = {"schemas", 1, "", "Asks the schema registry, so that no viewer waits for it."},
@@ -60,6 +61,7 @@ const struct pool_spec pool_specs[POOL_KINDS] = {
     [POOL_KERBEROS] = {"kerberos", 1, "per listener", "Fetches the node's tickets from the KDC."},
     [POOL_LOGIN] = {"login", 2, "", "Checks Kerberos tickets, and derives the keys of delegation tokens."},
     [POOL_TLS] = {"tls", 1, "", "Reloads key stores and trust stores."},
-    [POOL_NEXT_START] = {"next-start", 1, "", "Repeats the checks of a start when one of its files changes."},
+    [POOL_NEXT_START] = {"next-start", 1, "",
+                         "Checks whether the node could start again after a config file has changed."},
     [POOL_LOOKUP] = {"lookup", 1, "", "Resolves the host names in connection limits."},
 };

@@ -232,9 +232,8 @@ static void check_partition(struct fences *f, const struct image *before, const 
     if (!is)
         return;
     const struct image_broker *leader = is->leader >= 0 ? image_broker(b->after, is->leader) : NULL;
-    bool departs =
-        may_depart(f, b->after, leader) &&
-        ((was && was->leader == is->leader) || image_broker_active(image_broker(before, is->leader)));
+    bool departs = may_depart(f, b->after, leader) && ((was && was->leader == is->leader) ||
+                                                       image_broker_active(image_broker(before, is->leader)));
     if (is->leader >= 0 &&
         (!leader || (leader->fenced && !departs) || !partition_has_replica(is, is->leader)))
         sim_fail(f->sim, NAME, "offset %lld makes broker %d the leader of %s-%d, which is %s",
