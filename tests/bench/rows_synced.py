@@ -68,23 +68,25 @@ def bare_sync_us(directory):
     return 1e6 * statistics.median(times)
 
 
-def record_latencies(bench, row, trio, partitions):
-    for synced, unsynced in in_turns(bench, trio, partitions, '--rate', PACED_BATCHES_PER_S // PER_REQUEST[partitions]):
-        sync = bare_sync_us(bench.work)
-        bench.record(row, trio, {'us_p50': synced['us_p50'], 'us_p99': synced['us_p99'], 'us_p50_unsynced': unsynced['us_p50'],
-                                 'us_sync': sync, 'p50_over_least': synced['us_p50'] / (unsynced['us_p50'] + sync)})
+def record_latencies(bench, row, trio, synced, unsynced):
+    sync = bare_sync_us(bench.work)
+    bench.record(row, trio, {'us_p50': synced['us_p50'], 'us_p99': synced['us_p99'], 'us_p50_unsynced': unsynced['us_p50'],
+                             'us_sync': sync, 'p50_over_least': synced['us_p50'] / (unsynced['us_p50'] + sync)})
 
 
-def replicated(bench, row, name):
+def replicated(bench, row, names):
     partitions = 1200 if row.endswith('b') else 120
-    with bench.trio(name) as trio:
-        for topic, configs in TOPICS.items():
-            trio.create_topic(topic, partitions, [1, 2, 3], configs)
-        if row.startswith('U2'):
-            record_latencies(bench, row, trio, partitions)
-            return
-        for synced, unsynced in in_turns(bench, trio, partitions):
-            record_rates(bench, row, trio, synced, unsynced)
+    is_paced = row.startswith('U2')
+    options = ['--rate', PACED_BATCHES_PER_S // PER_REQUEST[partitions]] if is_paced else []
+    with contextlib.ExitStack() as stack:
+        turns = []
+        for name in names:
+            trio = stack.enter_context(bench.trio(name))
+            for topic, configs in TOPICS.items():
+                trio.create_topic(topic, partitions, [1, 2, 3], configs)
+            turns.append((trio, in_turns(bench, trio, partitions, *options)))
+        for trio, pairs in bench.in_turns(turns):
+            (record_latencies if is_paced else record_rates)(bench, row, trio, *next(pairs))
 
 
 def one_node(bench, names):
@@ -124,5 +126,4 @@ def run(bench, rows):
             for name in bench.in_turns(names):
                 large_batches(bench, name)
         else:
-            for name in names:
-                replicated(bench, row, name)
+            replicated(bench, row, names)
