@@ -215,7 +215,7 @@ static int write_run(struct partition_log *log, struct segment *s, const struct 
     } else {
         (void)err_set(msg, rc, "cannot write to segment %lld: %s", (long long)s->base, err_text(rc));
         int cut = f->fs->ops->truncate(f, s->size); // nothing of the run stays
-        s->cut_unsynced = true;
+        plog__note_cut(log, s);
         log->loaded->cuts++;
         if (cut)
             rc = err_set(msg, ERR_IO, "cannot truncate segment %lld after a failed write: %s",

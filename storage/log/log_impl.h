@@ -61,7 +61,10 @@ struct flush_mark {
 struct log_loaded {
     struct segment **segments; // by base offset; the last one is active; may be none before the first append
     unsigned count, cap;       // used, room
-    struct epoch_cache epochs; // leader epochs
+    // Each fetch reads these two even if it appends nothing, so they share the first cache line.
+    struct log_reach reach;            // as `checksums` has it (log_reach.h)
+    bool was_cut;                      // some segment has had `cut_unsynced` since the load
+    struct epoch_cache epochs;         // leader epochs
     struct producer_states *producers; // NULL while no producer id was seen
     struct txn_index aborted;          // aborted transactions of the active segment
     log_offset *snapshots;             // offsets of the .snapshot files, rising
@@ -104,7 +107,6 @@ struct log_loaded {
     struct flush_mark mark;                        // see plog_flush_mark
     struct log_checksums checksums;                // of the side files
     struct log_purge purge;                        // `below` may exceed the end of an incomplete copy
-    struct log_reach reach;                        // as `checksums` has it (log_reach.h)
     struct compaction *compaction;                 // the pass that is under way, or NULL; not owned
     struct compaction_failure *compaction_failure; // of the last pass, or NULL
     bool compaction_canceled;                      // segments were cut or removed since the pass began
@@ -241,6 +243,11 @@ static inline struct segment *plog__active(const struct partition_log *log)
 {
     struct log_loaded *l = log->loaded;
     return l && l->count ? l->segments[l->count - 1] : NULL;
+}
+static inline void plog__note_cut(struct partition_log *log, struct segment *s)
+{
+    s->cut_unsynced = true;
+    log->loaded->was_cut = true;
 }
 unsigned plog__segment_index(const struct partition_log *log,
                              log_offset offset); // of the last segment with base <= offset; 0 if none

@@ -18,6 +18,7 @@ static void check_offsets(const struct partition_log *log)
     MUST(start <= end);
     MUST(plog__load(&log->recovery) <= end);
     MUST(l->count > 0 || start == end);
+    MUST(l->count == 0 || l->was_cut || !l->segments[l->count - 1]->cut_unsynced);
     MUST(l->count == 0 || l->segments[0]->base <= start);
     MUST(l->count == 0 || l->segments[l->count - 1]->base <= end);
 }

@@ -454,7 +454,7 @@ int plog__recover(struct partition_log *log, log_offset intact_below, struct plo
         return plog__recover(log, intact_below, report, msg);
     }
     if (l->count)
-        plog__active(log)->cut_unsynced = true; // a cut before this start need not be on the disk
+        plog__note_cut(log, plog__active(log)); // a cut before this start need not be on the disk
     l->point.outdated |= r.next > r.replay_from;
     plog__store(&log->end, l->count ? r.next : plog__load(&log->start));
     if (plog__load(&log->end) < intact_below)

@@ -123,7 +123,7 @@ static int cut_active(struct partition_log *log, const struct segment_place *at,
             log->size -= s->size - pos;
             s->size = pos;
             s->synced = s->synced < pos ? s->synced : pos;
-            s->cut_unsynced = true;
+            plog__note_cut(log, s);
         }
     }
     vfs_file_unref(file);

@@ -9,7 +9,8 @@
 
 void plog_set_high_watermark(struct partition_log *log, log_offset hw)
 {
-    const struct segment *active = plog__active(log); // only it can have such a cut, because a roll syncs it
+    // Only the active segment can have such a cut, because a roll syncs it.
+    const struct segment *active = log->loaded && log->loaded->was_cut ? plog__active(log) : NULL;
     leader_epoch epoch = active && active->cut_unsynced ? epoch_cache_at(&log->loaded->epochs, hw - 1) : -1;
     // It is stored first and read last. An epoch that is too new only makes a start believe less.
     atomic_store_explicit(&log->watermark_epoch, epoch, memory_order_relaxed);
