@@ -175,15 +175,16 @@ static const struct schema *acquire_schema(struct sending *s, enum decoder_part 
 static bool encode(struct sending *s, enum decoder_part part)
 {
     struct action *a = s->action;
+    const struct schema *schema = acquire_schema(s, part);
+    if (!schema)
+        return false; // a refusal has freed `s`
     struct part *p = &s->parts[part];
-    struct encoding encoding = {part, acquire_schema(s, part), slice_str(p->message), ENCODING_BYTES_MAX};
-    if (!encoding.schema)
-        return false;
+    struct encoding encoding = {part, schema, slice_str(p->message), ENCODING_BYTES_MAX};
     struct encoded encoded;
     struct errmsg msg;
     int err = encoder_write(&encoding, p->bytes, &a->arena, &encoded, &msg);
-    s->is_unchecked |= encoding.schema->type == SCHEMA_JSON;
-    registry_release(schemas_registry(a->monitor->schemas), encoding.schema);
+    s->is_unchecked |= schema->type == SCHEMA_JSON;
+    registry_release(schemas_registry(a->monitor->schemas), schema);
     if (err != 0) {
         action_refuse(a, 400, "does_not_fit", "%s.", msg.text);
         return false;
