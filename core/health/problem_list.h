@@ -231,8 +231,8 @@ PROBLEM(TIER_FAILING, "tier_failing", FAILING, "tiers",
 PROBLEM(MIRROR_STOPPED, "mirror_stopped", FAILING, "mirrors",
     "the mirror of 1 partition has stopped", "the mirrors of {count} partitions have stopped",
     "if the topic was deleted and created again in the source cluster, save the records of this cluster's "
-    "copy, and delete the copy. In other cases, run 'kraft-admin mirror recopy {mirror} {topic} -p "
-    "{partition}'. That command sets aside the records that were copied so far, and copies the partition "
+    "copy, and then delete the topic here. In other cases, run 'kraft-admin mirror recopy {mirror} {topic} "
+    "-p {partition}'. That command sets aside the records that were copied so far, and copies the partition "
     "anew")
 PROBLEM(CLEANUP_PAUSED, "cleanup_paused", FAILING, "brokers",
     "retention and compaction are paused on broker {node}",

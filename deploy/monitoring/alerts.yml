@@ -320,7 +320,7 @@ groups:
           summary: 'Mirror {{ $labels.mirror }} has stopped in {{ $value }} partitions'
           description: A mirrored partition has stopped.
           problems: mirror_stopped
-          runbook: "Run `kraft-admin health`. For `mirror_stopped`: If the topic was deleted and created again in the source cluster, save the records of this cluster's copy, and delete the copy. In other cases, run `kraft-admin mirror recopy MIRROR TOPIC -p PARTITION`. That command sets aside the records that were copied so far, and copies the partition anew. See docs/prepare/mirror-copies.md#a-partition-has-stopped."
+          runbook: "Run `kraft-admin health`. For `mirror_stopped`: If the topic was deleted and created again in the source cluster, save the records of this cluster's copy, and then delete the topic here. In other cases, run `kraft-admin mirror recopy MIRROR TOPIC -p PARTITION`. That command sets aside the records that were copied so far, and copies the partition anew. See docs/prepare/mirror-copies.md#a-partition-has-stopped."
 
       - alert: KraftMirrorLagging
         expr: max by (kafka_cluster, mirror) (kraft_mirror_lag_seconds) > 60 or max by (kafka_cluster, mirror) (kraft_mirror_problems) > 0

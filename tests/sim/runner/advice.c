@@ -169,30 +169,41 @@ static const struct {
     const char *words; // of the next step; the run fails if it no longer has them
     void (*follow)(struct run *r, const struct problem_subject *s);
 } actions[PROBLEMS] = {
-    [PROBLEM_NO_CONTROLLER] = {"start voters", start_voters},
+    [PROBLEM_NO_CONTROLLER] = {"start the quorum's voters", start_voters},
     [PROBLEM_OFFLINE_PARTITIONS] = {"partitions explain", bring_partition_back},
     [PROBLEM_UNDER_MIN_ISR] = {"partitions explain", bring_replicas_back},
     [PROBLEM_UNDER_REPLICATED] = {"partitions explain", bring_replicas_back},
     // No plan destroys the last copy of a batch, so the records are never gone for good.
-    [PROBLEM_UNREADABLE_RECORDS] = {"start every replica", bring_replicas_back},
+    [PROBLEM_UNREADABLE_RECORDS] = {"Start every replica", bring_replicas_back},
     [PROBLEM_RECORDS_LOST] = {"kraft-admin accept", confirm_losses},
     [PROBLEM_RESTORE_SET_ASIDE] = {"kraft-admin accept", confirm_restores},
     [PROBLEM_RESTORE_UNCONFIRMED] = {"kraft-admin accept", confirm_restores},
     [PROBLEM_LOG_DIR_OFFLINE] = {"log-dirs retry", retry_dirs},
     [PROBLEM_JOURNAL_NOT_REPLAYED] = {"when the broker restarts", restart_after_damage},
-    [PROBLEM_BROKER_DOWN] = {"start it", start_node},
-    [PROBLEM_BROKER_UNREACHABLE] = {"check its process", start_node},
-    [PROBLEM_VOTER_BEHIND] = {"start it", start_node},
+    [PROBLEM_BROKER_DOWN] = {"start the broker", start_node},
+    [PROBLEM_BROKER_UNREACHABLE] = {"check that the broker's process runs", start_node},
+    [PROBLEM_VOTER_BEHIND] = {"start the voter", start_node},
     [PROBLEM_CONTROLLER_WITHOUT_VOTE] = {"quorum add", add_voter},
     [PROBLEM_TOO_FEW_VOTERS] = {"quorum add", add_voter},
     [PROBLEM_AUTOPILOT_PAUSED] = {"autopilot resume", resume_autopilot},
     [PROBLEM_CLOCK_AHEAD] = {"set the clocks right", set_clocks},
-    [PROBLEM_TINY_THROTTLE] = {"remove its replication throttle", remove_throttle},
+    [PROBLEM_TINY_THROTTLE] = {"remove the broker's replication throttle", remove_throttle},
     [PROBLEM_CLEANUP_PAUSED] = {"cleanup resume", resume_cleanup},
 };
 
+// Every run checks all the words, since few seeds meet the rare problems.
+static void check_words(struct run *r)
+{
+    for (size_t i = 0; i < PROBLEMS; i++)
+        if (actions[i].follow && !strstr(problem_types[i].next_step, actions[i].words))
+            sim_fail(&r->sim, "advice-is-followed",
+                     "the next step of %s no longer says '%s'; update advice.c", problem_types[i].code,
+                     actions[i].words);
+}
+
 void run_follow_advice(struct run *r, enum run_advice which)
 {
+    check_words(r);
     if (!r->faults_over)
         r->leaderless_ms = run_now_ms(r);
     if (run_now_ms(r) < r->distracted_ms && !r->faults_over)
@@ -211,10 +222,6 @@ void run_follow_advice(struct run *r, enum run_advice which)
             run_follow_mirror_advice(r, f);
         if (!actions[problem].follow)
             continue;
-        if (!strstr(f->type->next_step, actions[problem].words))
-            sim_fail(&r->sim, "advice-is-followed",
-                     "the next step of %s no longer says '%s'; update advice.c", f->type->code,
-                     actions[problem].words);
         if (problem == PROBLEM_NO_CONTROLLER ||
             sim_cluster_active(r->sim.cluster)) // it may just have been restarted
             actions[problem].follow(r, &f->subject);
