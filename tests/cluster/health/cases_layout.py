@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Problems that show when the nodes' listeners, ids and racks are compared."""
+import re
+
 import kraft
 import quorum
 import replicated
@@ -65,7 +67,8 @@ def broker_without_the_clients_listener(cluster, operator):
     assert operator.sees(first) == 'broker 2 lacks the listener OUTSIDE, which broker 1 has'
     replicated.Brokers([first, second]).create_topic('t', [[2, 1]])
     outside = health_at(ports[0])
-    assert outside.returncode == 1 and '1 partition has a leader without the listener' in outside.stdout and 'start the broker' not in outside.stdout
+    assert outside.returncode == 1 and '1 partition has a leader without the listener' in outside.stdout
+    assert not re.search(r'\bstart the broker', outside.stdout)
     operator.follows()
     second.stop()
     with_outside(second, ports[1]).start()

@@ -130,7 +130,7 @@ def test_moving_the_metadata_log(site, layout, static, drained):
     node.stop()
     page.script('cp -a')
     start_with({'metadata.log.dir': new, 'log.dirs': other if drained else new})
-    run(page, steps[4] if drained else steps[4].split('If you have drained')[0])
+    run(page, steps[4] if drained else steps[4].split('If you moved the partitions away')[0])
     shutil.rmtree(node.data)
     check(site, 1 if layout == 'one node' else 3)
 
