@@ -17,7 +17,7 @@ import wire
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient
 from steady_load import Load
-from test_undo_offsets import SETTINGS, TOPIC, Application, admin, entry_of, history, start
+from test_undo_offsets import PARTITIONS, SETTINGS, TOPIC, Application, admin, entry_of, history, start
 
 ALL = [11, 12, 13]
 
@@ -160,10 +160,11 @@ def test_a_topic_gets_another_replica_for_a_broker_that_was_unregistered_meanwhi
     assert replicated.log_bytes(brokers[12].data, TOPIC) == written
 
 
-def remove_kept(node, pattern):
-    for directory in list(Path(node.data).glob(f'{pattern}.*-delete')):
-        kraft.wait_for('the review', (directory / 'kept-synced.tmp').exists)
-        shutil.rmtree(directory)
+def remove_kept(node, *partitions):
+    """A broker renames and syncs the logs of a deleted topic some time after it has applied the deletion."""
+    for partition in partitions:
+        notes = kraft.wait_for('the review', lambda p=partition: list(Path(node.data).glob(f'{TOPIC}-{p}.*-delete/kept-synced.tmp')))
+        shutil.rmtree(notes[0].parent)
 
 
 @pytest.mark.parametrize('noticed', [True, False])
@@ -172,7 +173,7 @@ def test_an_undo_brings_back_what_exists_and_lists_the_rest_as_lost(cluster, not
     brokers.create_topic(TOPIC, [[11], [11]])
     written = write(brokers)
     entry = delete(brokers)
-    remove_kept(brokers[11], 'events-1')
+    remove_kept(brokers[11], 1)
     if noticed:
         brokers[11].stop()
         brokers[11].start()
@@ -187,7 +188,7 @@ def test_an_undo_brings_back_what_exists_and_lists_the_rest_as_lost(cluster, not
 def test_an_undo_says_that_all_records_are_gone(cluster):
     brokers = start(cluster, 1)
     entry = delete(brokers)
-    remove_kept(brokers[11], 'events-*')
+    remove_kept(brokers[11], *range(PARTITIONS))
     brokers[11].stop()
     brokers[11].start()
     kraft.wait_for('the new state', lambda: entry_of(brokers, TOPIC)['state'] == 'gone')
