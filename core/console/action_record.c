@@ -196,6 +196,10 @@ static bool encode(struct sending *s, enum decoder_part part)
 static void encode_and_send(struct schemas_waiter *waiter)
 {
     struct sending *s = LIST_ENTRY(waiter, struct sending, waiter);
+    if (s->action->monitor->stopped) {
+        action_refuse(s->action, 503, "unavailable", "Nothing was sent: this node is stopping.");
+        return;
+    }
     for (int part = 0; part < DECODER_PARTS; part++)
         if (s->parts[part].choice && !encode(s, part))
             return;

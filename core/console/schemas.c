@@ -45,19 +45,23 @@ static void load_work(struct node_job *job)
     registry_load_wanted(LIST_ENTRY(job, struct schemas, job)->registry);
 }
 
-static void loaded_cb(struct node_job *job)
+static void wake_waiters(struct schemas *s)
 {
-    struct schemas *s = LIST_ENTRY(job, struct schemas, job);
-    struct node_loop *loop = job->loop;
     struct list woken; // a waiter may wait again
     list_init(&woken);
-    for (struct list_node *n; !s->stopped && (n = list_pop(&s->waiters));)
-        list_add_tail(&woken, n);
-    s->loading = false;
+    list_splice_tail(&woken, &s->waiters);
     for (struct list_node *n; (n = list_pop(&woken));) {
         struct schemas_waiter *w = LIST_ENTRY(n, struct schemas_waiter, link);
         w->loaded(w);
     }
+}
+
+static void loaded_cb(struct node_job *job)
+{
+    struct schemas *s = LIST_ENTRY(job, struct schemas, job);
+    struct node_loop *loop = job->loop;
+    s->loading = false;
+    wake_waiters(s);
     schemas_load_wanted(s, loop);
 }
 
@@ -88,6 +92,7 @@ void schemas_stop(struct schemas *s)
         return;
     s->stopped = true;
     registry_cancel(s->registry);
+    wake_waiters(s); // the HTTP server does not stop before their calls are answered
 }
 
 void schemas_free(struct schemas *s)

@@ -18,7 +18,7 @@ struct schemas_waiter {
 int schemas_create(const struct monitor_opts *opts, struct schemas **out, struct errmsg *msg);
 struct registry *schemas_registry(struct schemas *s);
 void schemas_load_wanted(struct schemas *s, struct node_loop *loop); // on the monitor's loop
-// The same, after ERR_AGAIN. Calls back once what is wanted has been tried, but not after schemas_stop.
+// The same, after ERR_AGAIN. Calls back once what is wanted has been tried, or in schemas_stop.
 void schemas_await(struct schemas *s, struct node_loop *loop, struct schemas_waiter *w);
 void schemas_stop(struct schemas *s); // on the monitor's loop
 void schemas_free(struct schemas *s);

@@ -7,6 +7,7 @@ import random
 import struct
 import types
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 
 import kraft
 import monitoring
@@ -231,6 +232,17 @@ def test_without_a_schema_nothing_is_sent(site):
     assert [answer['error'] for answer in answers] == ['no_schema', 'malformed', 'malformed', 'does_not_fit']
     assert answers[-1]['message'] == 'value.customer: the field is missing, and has no default.'
     assert stored(site, 'bare') == []
+
+
+def test_a_node_stops_while_a_record_waits_for_the_registry(cluster):
+    with Registry() as registry, ThreadPoolExecutor(1) as pool:
+        node = monitoring.single(cluster, {**viewing.ACTIONS_ON, 'kraft.schema.registry.url': registry.url})
+        replicated.Brokers([node]).create_topic('late', [[1]])
+        registry.answering.clear()
+        answer = pool.submit(Viewer(node).act, 'send_record', topic='late', value={'json': '1'})
+        kraft.wait_for('the request', lambda: registry.asked)
+        node.stop()
+        assert answer.result()['message'] == 'Nothing was sent: this node is stopping.'
 
 
 def test_json_schema_is_named_with_a_warning(site):
