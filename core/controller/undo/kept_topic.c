@@ -161,10 +161,15 @@ bool kept_partition_is_held_by(const struct image *image, log_offset event, part
     return false;
 }
 
+bool event_needs_keepers(const struct image *image, const struct event *e)
+{
+    return e->state != EVENT_GONE || !uuid_is_zero(event_new_topic(image, e->id));
+}
+
 bool event_covers(const struct image *image, const struct event *e, partition_id index, broker_id id)
 {
     return (e->type == EVENT_RECORDS_REMOVED && (e->state == EVENT_KEPT || e->state == EVENT_UNDOING)) ||
-           (e->state != EVENT_GONE && kept_partition_is_held_by(image, e->id, index, id));
+           (event_needs_keepers(image, e) && kept_partition_is_held_by(image, e->id, index, id));
 }
 
 // ---- worth ------------------------------------------------------------------------------------------------

@@ -60,6 +60,10 @@ bool kept_worth_is_told(const struct image *image, log_offset event, broker_id i
 bool kept_worth_find(const struct image *image, log_offset event, struct arena *arena,
                      struct kept_worth *out);
 
+// An undo ends as EVENT_GONE if one partition lacks records, perhaps while a keeper of another is away. That
+// keeper's logs may be the last copy, so it takes them or passes them on as after a complete undo. Only an
+// event that was ruled out before any undo has no use for its logs.
+bool event_needs_keepers(const struct image *image, const struct event *e);
 // Whether a broker's kept log of this partition must stay. Any broker keeps removed records until their undo
 // has ended.
 bool event_covers(const struct image *image, const struct event *e, partition_id index, broker_id id);

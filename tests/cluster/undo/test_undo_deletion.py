@@ -213,6 +213,39 @@ def test_the_broker_of_a_partition_that_was_never_written_crashed_before_the_del
     assert replicated.log_bytes(brokers[11].data, TOPIC) == written
 
 
+@pytest.mark.slow
+def test_a_holder_misses_an_undo_and_a_second_deletion_and_returns_without_its_disk(cluster):
+    brokers = replicated.start(cluster, 2, extra=SETTINGS | {'kraft.failover.silence.ms': 0})
+    holder, disk, unmounted = brokers[12], Path(cluster.root, 'disk'), Path(cluster.root, 'unmounted')
+    holder.stop()
+    holder.extra = holder.extra | {'log.dirs': f'{holder.data},{disk}'}
+    holder.write_config()
+    holder.start()
+    brokers.create_topic(TOPIC, [[11, 12]], {'min.insync.replicas': 2})
+    written = write(brokers)
+    admin(brokers, 'log-dirs', 'drain', '12', holder.data, '--wait')
+    admin(brokers, 'log-dirs', 'undrain', '12', holder.data)
+    first = delete(brokers)
+    kraft.wait_for('the kept log', lambda: list(disk.glob('*-delete/kept-synced.tmp')))
+    holder.signal(signal.SIGSTOP)
+    admin(replicated.Brokers([brokers[11]]), 'undo', first, '--timeout', '1', check=False)
+    holder.kill()
+    second = delete(brokers)
+    remove_kept(brokers[11], 0)
+    disk.rename(unmounted)
+    disk.touch()
+    holder.start()
+    time.sleep(1)  # for a report that must not come
+    assert 'Broker 12 still keeps the records' in refusal(brokers, 'accept', first, '--yes')
+    holder.stop()
+    disk.unlink()
+    unmounted.rename(disk)
+    holder.start()
+    admin(brokers, 'undo', second)
+    assert replicated.log_bytes(disk, TOPIC) == written
+    assert_healthy(brokers)
+
+
 def delete_through(node):
     with wire.Client(node.port) as client:
         client.delete_topics([TOPIC])

@@ -124,7 +124,7 @@ bool kept_reports_add(struct review *r, const struct event *e)
         else if (e->state == EVENT_KEPT)
             return add(r, e, KEPT_REPORT_KEY, event_state_name(e->state));
     }
-    if (e->state == EVENT_GONE || !keeper_find(r->applied, e->id, self, &keeper))
+    if (!event_needs_keepers(r->applied, e) || !keeper_find(r->applied, e->id, self, &keeper))
         return false;
     int32_t count = 0;
     const struct kept_partition *kept = kept_partitions_read(r->applied, e->id, &r->arena, &count);
@@ -133,6 +133,10 @@ bool kept_reports_add(struct review *r, const struct event *e)
     if (e->id > r->retired)
         return true;
     struct uuid topic = event_new_topic(r->applied, e->id);
+    // If the new topic was deleted too, an offline directory may have logs that are yet to be passed on to
+    // that deletion. After a report, its repair would erase them. So the broker stays their keeper.
+    if (!r->is_complete && !image_topic(r->applied, topic))
+        return false;
     for (partition_id i = 0; i < count; i++)
         if (broker_list_has(kept[i].holders, self) && !is_settled(r, topic, i))
             return true;

@@ -189,6 +189,23 @@ static void an_event_stays_while_its_keeper_owes_a_later_deletion_its_logs(void 
     }
 }
 
+static void an_undo_that_ends_short_still_covers_the_logs_of_an_absent_keeper(void **state)
+{
+    struct cluster *k = *state;
+    log_offset id = begin_undo(k);
+    (void)cluster_op(k);
+    positions_mark_lost(&k->records, id);
+    cluster_commit(k);
+    restore_positions(k, id);
+    (void)delete_t(k);
+    assert_int_equal(sweep(k, id), EVENT_GONE);
+    struct event e;
+    assert_true(event_find(k->img, id, &e));
+    assert_true(event_covers(k->img, &e, 0, 1));
+    take_logs(k, id);
+    assert_false(event_covers(k->img, &e, 0, 1));
+}
+
 // Returns the first one.
 static log_offset add_removals(struct cluster *k, const char *name, int count)
 {
@@ -258,6 +275,7 @@ TEST_GROUP("undo")
         UNDO_TEST(an_undo_waits_for_a_missing_coordinator_until_it_is_accepted_or_its_time_is_over),
         UNDO_TEST(a_coordinator_that_runs_is_awaited_beyond_that_time),
         UNDO_TEST(an_event_stays_while_its_keeper_owes_a_later_deletion_its_logs),
+        UNDO_TEST(an_undo_that_ends_short_still_covers_the_logs_of_an_absent_keeper),
         UNDO_TEST(trims_push_out_only_those_of_their_own_topic),
         UNDO_TEST(empty_and_short_lived_topics_push_out_only_each_other),
     };
