@@ -220,7 +220,8 @@ static void check_broker(struct fences *f, const struct image *before, const str
 // In a large zone, a broker is fenced first and keeps what it led until a later batch.
 static bool may_depart(const struct fences *f, const struct image *image, const struct image_broker *b)
 {
-    return f->sim->plan->large_zones && broker_is_departing(image, b);
+    return f->sim->plan->large_zones && broker_is_departing(image, b) &&
+           departure_may_follow_fence(image, (enum fence_reason)b->fence_reason);
 }
 
 static void check_partition(struct fences *f, const struct image *before, const struct reference_batch *b,
@@ -296,10 +297,12 @@ static void check_silent(struct fences *f, struct sim_node *active)
     for (unsigned i = 0; i < sim_cluster_count(f->sim->cluster); i++) {
         struct sim_node *n = sim_cluster_node(f->sim->cluster, i);
         const struct image_broker *b = image_broker(img, n->id);
-        if (!n->server && !n->booted && n->life > 0 && b && !b->fenced &&
-            now - n->down_since_ms > 2 * session + SLACK_MS)
-            sim_fail(f->sim, NAME, "broker %d has been down for %llu ms and is not fenced", n->id,
-                     (unsigned long long)(now - n->down_since_ms));
+        if (n->server || n->booted || n->life == 0 || !b || now - n->down_since_ms <= 2 * session + SLACK_MS)
+            continue;
+        if (!b->fenced || image_set_count(img, IMAGE_SET_LEADER, n->id) > 0)
+            sim_fail(f->sim, NAME, "broker %d has been down for %llu ms and %s", n->id,
+                     (unsigned long long)(now - n->down_since_ms),
+                     b->fenced ? "still leads" : "is not fenced");
     }
 }
 
