@@ -296,7 +296,7 @@ static void a_flush_within_a_flush_leaves_the_new_segment_to_the_next(void **sta
     store_fill(&s, log, 2, 2);
     assert_true(plog_flush_begin(log, &f));
     assert_int_equal(plog_flush_run(&f, &msg), 0);
-    plog__active(log)->cut_unsynced = true; // as a truncation leaves it: the roll flushes
+    plog__note_cut(log, plog__active(log)); // as a truncation leaves it: the roll flushes
     assert_int_equal(plog_roll(log, s.now, &msg), 0);
     store_fill(&s, log, 2, 2);
     assert_int_equal(plog_flush_end(&f, &msg), 0);
