@@ -243,12 +243,23 @@ static bool has_same_bounds(const struct survey *v)
            (l->checksums.found ? !(v->found & FOUND_OTHER_LIST) : has_file(log, EPOCH_CACHE_NAME));
 }
 
+// A newer backup often begins later than the log that it replaces. If those offsets counted as damaged, no
+// replica could repair them, and the partition would wait for an operator. So a copy begins with its first
+// segment if its own list does, or if the operator has declared it. The controller lists the loss.
+static bool has_its_front(const struct survey *v)
+{
+    const struct log_loaded *l = v->log->loaded;
+    const struct checksums *listed = &l->checksums.recorded;
+    return listed->count > 0 ? listed->segments[0].base == l->segments[0]->base
+                             : has_file(v->log, LOG_RESTORED_NAME);
+}
+
 // The adopted log's start. If that lies below the first segment, the load reports the rest as lost.
 static log_offset start_of(const struct survey *v, bool is_listed)
 {
     const struct log_loaded *l = v->log->loaded;
     log_offset first = l->segments[0]->base;
-    if (v->had_from < first && first <= v->had_to)
+    if (v->had_from < first && first <= v->had_to && !has_its_front(v))
         return v->had_from;
     if (has_same_bounds(v))
         return higher(first, plog_start_offset(v->log));

@@ -58,21 +58,23 @@ static bool is_held_copy(const struct controller *c, const struct restore *r)
 }
 
 // A copy that ends elsewhere than the log before it cannot be told from one that lacks that log's records.
-// Another topic's copy has none of them, wherever it ends.
+// Another topic's copy has none of them, wherever it ends. A copy that begins later lacks the oldest.
 static void hold(struct controller *c, const struct restore *r, struct record_list *records)
 {
     store(c, *r, RESTORE_HELD, records);
     // The given-up ranges were those of the log before the copy.
     private_section_clear(records, c->image, partition_section(PRIVATE_GIVEN_UP, r->topic_id, r->partition));
     bool is_unrelated = r->log.other_topic && !is_held_copy(c, r);
-    if (r->log.replaced_start >= r->log.replaced_end || (r->log.replaced_end == r->log.end && !is_unrelated))
+    bool has_same_end = !is_unrelated && r->log.end == r->log.replaced_end;
+    if (r->log.replaced_start >= r->log.replaced_end ||
+        (has_same_end && r->log.start <= r->log.replaced_start))
         return;
     struct record_loss loss =
         controller__loss(image_topic(c->image, r->topic_id), r->partition, LOSS_LOG_LOST, r->broker);
     bool is_older =
         !is_unrelated && r->log.start <= r->log.replaced_start && r->log.end < r->log.replaced_end;
     loss.from = is_older && r->log.end > r->log.replaced_start ? r->log.end : r->log.replaced_start;
-    loss.to = r->log.replaced_end;
+    loss.to = has_same_end ? r->log.start : r->log.replaced_end;
     controller__note_loss(c, loss, records);
 }
 

@@ -309,6 +309,30 @@ static void a_backup_lies_in_front_of_newer_segments(void **state)
     }
 }
 
+static void a_newer_backup_begins_later_than_the_older_one_that_it_replaces(void **state)
+{
+    for (enum stop how = STOPPED; how < STOPS; how++) {
+        struct broker b;
+        struct backup newer = {0};
+        begin(&b);
+        write_up_to(&b, 25, 1);
+        stop_and_back_up(&b);
+        write_up_to(&b, 45, 2);
+        delete_below(&b, 20);
+        stop(&b, STOPPED);
+        back_up(&b, &newer);
+        put_back(&b, REPLACE);
+        start(&b);
+        stop(&b, how);
+        forget(&b.backup);
+        b.backup = newer;
+        put_back(&b, REPLACE);
+        start(&b);
+        assert_adopted(&b, 20, 45, 25);
+        end(&b);
+    }
+}
+
 static void a_backup_undoes_a_trim_inside_a_segment(void **state)
 {
     FOR_EACH_WAY(how, copying)
@@ -789,6 +813,7 @@ TEST_GROUP("adoption")
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_backup_returns_what_retention_took),
         cmocka_unit_test(a_backup_lies_in_front_of_newer_segments),
+        cmocka_unit_test(a_newer_backup_begins_later_than_the_older_one_that_it_replaces),
         cmocka_unit_test(a_backup_undoes_a_trim_inside_a_segment),
         cmocka_unit_test(a_backup_serves_all_that_its_segments_hold),
         cmocka_unit_test(a_backup_of_a_running_broker_ends_with_its_last_whole_batch),

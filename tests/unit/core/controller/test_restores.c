@@ -195,6 +195,18 @@ static void records_that_a_copy_has_replaced_are_a_loss(void **state)
     assert_string_equal(listed(), "held 1;log_lost 1;");
 }
 
+static void so_are_the_oldest_records_if_the_copy_begins_later(void **state)
+{
+    for (broker_id id = 1; id <= 3; id++) {
+        adoption a = copy(5, 100);
+        a.former_start = 0;
+        a.start_offset = 30;
+        assert_int_equal(send_adoption(id, a), KE_NONE);
+    }
+    all_answer();
+    assert_string_equal(listed(), "held 1;log_lost 1;");
+}
+
 static void the_partitions_own_records_go_before_a_longer_copy(void **state)
 {
     all_die();
@@ -301,6 +313,7 @@ TEST_GROUP("restores")
         BOTH(another_copy_with_the_same_offsets_and_epochs_stays_diverged),
         ONCE(a_copy_with_an_unreadable_batch_is_the_same_if_the_other_batch_agrees),
         BOTH(records_that_a_copy_has_replaced_are_a_loss),
+        BOTH(so_are_the_oldest_records_if_the_copy_begins_later),
         BOTH(the_partitions_own_records_go_before_a_longer_copy),
         BOTH(the_last_leaders_files_on_a_new_disk_go_before_shorter_logs),
         BOTH(an_older_copy_on_the_last_leaders_new_disk_hides_no_loss),
