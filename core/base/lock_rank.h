@@ -53,6 +53,7 @@
     X(LOCK_TRAFFIC, "the topics' traffic counters") \
     X(LOCK_REQUEST_STATS, "the clients' software names") \
     X(LOCK_PROBES, "the answers to HTTP probes") \
+    X(LOCK_LOGIN_REFRESH, "a tool's fetch of a token or ticket") \
     X(LOCK_SASL_CLIENT, "a SCRAM client's keys") \
     X(LOCK_OAUTH_SOURCE, "a key set or token") \
     X(LOCK_CERTIFICATES, "a listener's certificates") \

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // The blocking client's SASL login.
-#include <pthread.h>
 #include <strings.h>
 #include <sys/random.h>
 #include <time.h>
 
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
+#include "core/base/mutex.h"
 #include "core/config/check.h"
 #include "core/security/sasl_client.h"
 #include "net/sasl/posix.h"
@@ -14,7 +15,7 @@
 struct kclient_identity {
     struct arena arena;                  // of the settings
     struct sasl_credentials credentials; // shared by all connections
-    pthread_mutex_t refreshing;          // held by the thread that fetches a token or ticket
+    struct mutex refreshing;             // held by the thread that fetches a token or ticket
 };
 
 static time_ms wall_ms(void)
@@ -42,7 +43,7 @@ int kclient_identity_open(struct kclient_security *s, bool own_listener, struct 
     if (!sasl_is_required(s->protocol))
         return 0;
     s->identity = mem_zalloc(sizeof *s->identity);
-    pthread_mutex_init(&s->identity->refreshing, NULL);
+    mutex_init(&s->identity->refreshing, LOCK_LOGIN_REFRESH);
     struct sasl_config config = {.values = s->values,
                                  .listener = s->listener,
                                  .system = sasl_posix(),
@@ -76,7 +77,7 @@ void kclient_identity_close(struct kclient_security *s)
         return;
     sasl_credentials_fini(&s->identity->credentials);
     arena_fini(&s->identity->arena);
-    pthread_mutex_destroy(&s->identity->refreshing);
+    mutex_fini(&s->identity->refreshing);
     mem_free(s->identity);
     s->identity = NULL;
 }
@@ -123,11 +124,11 @@ int kclient_login(struct kclient_conn *c, struct errmsg *err)
                                  .host = c->host};
     if (getentropy(client.random, sizeof client.random) != 0)
         return err_set(err, ERR_IO, "the system provides no random numbers");
-    pthread_mutex_lock(&c->opts.security->identity->refreshing);
+    mutex_lock(&c->opts.security->identity->refreshing);
     int rc = refresh_token(client.credentials->tokens, err);
     if (client.credentials->tickets)
         refresh_ticket(client.credentials->tickets, c->host);
-    pthread_mutex_unlock(&c->opts.security->identity->refreshing);
+    mutex_unlock(&c->opts.security->identity->refreshing);
     sasl_client_begin(&client);
     while (rc == 0 && !slice_is_null(client.request))
         rc = exchange(c, &client, err);
