@@ -100,7 +100,8 @@ def test_a_name_is_used_again_at_once_and_each_of_its_topics_is_kept(cluster):
     with wire.Client(brokers[11].port) as client:
         for count in 1, 2, 3:
             client.create_topics(['again'], 200)
-            assert all(client.produce('again', wire.batch([b'%d' % i for i in range(count)]), p) == (wire.NONE, 0) for p in range(0, 200, 9))
+            for partition in range(0, 200, 9):
+                assert brokers.produce('again', wire.batch([b'%d' % i for i in range(count)]), partition) == 0
             client.delete_topics(['again'])
     brokers[11].stop()
     brokers[11].start()
