@@ -10,7 +10,7 @@
 #       seeds       the simulator's other fixed seeds
 #       processes   the other slow tests on real processes
 #       upgrades    the tests that run the programs of older releases
-#       sanitizers  the slow unit tests under ASan, and the simulator's trace under gcc, ASan and Clang
+#       sanitizers  the slow unit tests and some process tests under ASan, and the simulator's trace under gcc, ASan and Clang
 #       fuzz        each fuzzer for 15 seconds
 #       planted     every planted bug
 #       kafka       Apache Kafka's own integration tests
@@ -162,7 +162,7 @@ build_fuzzers() { CC=$clang configure_sanitized build-fuzz -Dfuzzing=true -Db_sa
 build_clang_sim() { CC=$clang configure build-clang -Dwerror=false -Ddebug=false --optimization=1 && ninja -C build-clang "$sim"; }
 
 build_asan() { # checks that never return compile faster
-    configure_sanitized build-asan -Dc_args='-g1 -fno-sanitize-recover=all' -Db_sanitize=address,undefined && ninja -C build-asan meson-test-prereq
+    configure_sanitized build-asan -Dc_args='-g1 -fno-sanitize-recover=all' -Db_sanitize=address,undefined && ninja -C build-asan meson-test-prereq "$@"
 }
 
 build_tsan() { # only the server and the programs of the suite "threads"
@@ -202,7 +202,7 @@ sanitized() {
 check_format() { git ls-files '*.c' '*.h' | xargs build/test-venv/bin/clang-format --dry-run -Werror; }
 
 pytest() {
-    KRAFT_BUILD=$PWD/build KRAFT_SEED=${KRAFT_SEED:-7} "$python" -m pytest -q --no-header -p no:cacheprovider -rfEs --durations=40 "$@"
+    KRAFT_BUILD=$PWD/${programs:-build} KRAFT_SEED=${KRAFT_SEED:-7} "$python" -m pytest -q --no-header -p no:cacheprovider -rfEs --durations=40 "$@"
 }
 
 # processes WORKERS MARKERS PATH...: a file stays with one worker, because its tests may share a node or fixed ports.
@@ -303,8 +303,10 @@ nightly_upgrades() {
 }
 
 nightly_sanitizers() {
-    stage build-asan build_asan || return
+    stage build-asan build_asan tools/kraft-{server,format,admin,dump,peers} || return
     stage asan-slow sanitized unit build-asan --suite slow --no-suite lint
+    # These folders reach the code that the simulator does not run. The tools leave their memory to the exit.
+    ASAN_OPTIONS=detect_leaks=0 programs=build-asan stage asan-processes processes 4 "$unmarked" tests/cluster/{admin,monitoring,security,undo}
     stage build-clang build_clang_sim && stage same-trace timeout 900 tests/sim/same_trace.sh --brief build build build-asan build-clang
 }
 
