@@ -153,12 +153,23 @@ int best_log__compare(const struct log_tally *t, const struct log_answer *a, con
     return order != 0 ? order : sign(a->end, b->end);
 }
 
+// Of two copies with the same end, the one that begins earlier has more records.
+static int compare_starts_of_copies(const struct log_tally *t, broker_id a, broker_id b)
+{
+    struct restore x, y;
+    bool are_copies = best_log__find_diverged(t->b, a, &x) && x.state == RESTORE_WAITING &&
+                      best_log__find_diverged(t->b, b, &y) && y.state == RESTORE_WAITING;
+    return are_copies ? sign(y.log.start, x.log.start) : 0;
+}
+
 // Damage counts only between equal ends, because a damaged range can be copied from a shorter log.
 bool best_log__is_better(const struct log_tally *t, const struct log_answer *a, const struct log_answer *b)
 {
     int order = best_log__compare(t, a, b);
     if (order == 0)
         order = sign(b->damaged, a->damaged);
+    if (order == 0)
+        order = compare_starts_of_copies(t, a->broker, b->broker);
     if (order == 0)
         order = sign(best_log__is_lost(t->b, b->broker), best_log__is_lost(t->b, a->broker));
     return order != 0 ? order > 0 : a->broker == t->last_leader;

@@ -9,6 +9,7 @@
 #include "core/controller/loss/controller_losses.h"
 #include "core/controller/loss/lost_logs.h"
 #include "core/metadata/snapshot.h"
+#include "core/metadata/tier_heads.h"
 #include "core/protocol/gen/report_logs_request.h"
 
 #define EPOCH_JUMP 1000       // an absent replica may have somewhat higher epochs of the same origin
@@ -58,23 +59,29 @@ static bool is_held_copy(const struct controller *c, const struct restore *r)
 }
 
 // A copy that ends elsewhere than the log before it cannot be told from one that lacks that log's records.
-// Another topic's copy has none of them, wherever it ends. A copy that begins later lacks the oldest.
+// Another topic's copy has none of them, wherever it ends. A copy that only begins later lacks the oldest,
+// unless the object store has them.
 static void hold(struct controller *c, const struct restore *r, struct record_list *records)
 {
     store(c, *r, RESTORE_HELD, records);
     // The given-up ranges were those of the log before the copy.
     private_section_clear(records, c->image, partition_section(PRIVATE_GIVEN_UP, r->topic_id, r->partition));
     bool is_unrelated = r->log.other_topic && !is_held_copy(c, r);
-    bool has_same_end = !is_unrelated && r->log.end == r->log.replaced_end;
-    if (r->log.replaced_start >= r->log.replaced_end ||
-        (has_same_end && r->log.start <= r->log.replaced_start))
-        return;
     struct record_loss loss =
         controller__loss(image_topic(c->image, r->topic_id), r->partition, LOSS_LOG_LOST, r->broker);
-    bool is_older =
-        !is_unrelated && r->log.start <= r->log.replaced_start && r->log.end < r->log.replaced_end;
-    loss.from = is_older && r->log.end > r->log.replaced_start ? r->log.end : r->log.replaced_start;
-    loss.to = has_same_end ? r->log.start : r->log.replaced_end;
+    if (is_unrelated || r->log.end != r->log.replaced_end) {
+        bool is_older =
+            !is_unrelated && r->log.start <= r->log.replaced_start && r->log.end < r->log.replaced_end;
+        loss.from = is_older && r->log.end > r->log.replaced_start ? r->log.end : r->log.replaced_start;
+        loss.to = r->log.replaced_end;
+    } else {
+        struct remote_head head; // zero without one
+        (void)tier_head_of(c->image, r->topic_id, r->partition, &head);
+        loss.from = head.branch != 0 && head.end > r->log.replaced_start ? head.end : r->log.replaced_start;
+        loss.to = r->log.start;
+    }
+    if (r->log.replaced_start >= r->log.replaced_end || loss.from >= loss.to)
+        return;
     controller__note_loss(c, loss, records);
 }
 

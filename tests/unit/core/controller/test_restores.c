@@ -207,6 +207,19 @@ static void so_are_the_oldest_records_if_the_copy_begins_later(void **state)
     assert_string_equal(listed(), "held 1;log_lost 1;");
 }
 
+static void of_copies_with_one_end_the_one_that_begins_first_leads(void **state)
+{
+    for (broker_id id = 1; id <= 3; id++) {
+        adoption a = copy(id == 2 ? 6 : 5, 100);
+        a.former_start = 0;
+        a.start_offset = id == 2 ? 0 : 30;
+        assert_int_equal(send_adoption(id, a), KE_NONE);
+    }
+    all_answer();
+    assert_int_equal(leader(), 2);
+    assert_null(strstr(listed(), "log_lost"));
+}
+
 static void the_partitions_own_records_go_before_a_longer_copy(void **state)
 {
     all_die();
@@ -313,6 +326,7 @@ TEST_GROUP("restores")
         BOTH(another_copy_with_the_same_offsets_and_epochs_stays_diverged),
         ONCE(a_copy_with_an_unreadable_batch_is_the_same_if_the_other_batch_agrees),
         BOTH(records_that_a_copy_has_replaced_are_a_loss),
+        BOTH(of_copies_with_one_end_the_one_that_begins_first_leads),
         BOTH(so_are_the_oldest_records_if_the_copy_begins_later),
         BOTH(the_partitions_own_records_go_before_a_longer_copy),
         BOTH(the_last_leaders_files_on_a_new_disk_go_before_shorter_logs),
