@@ -18,11 +18,19 @@ static int16_t refuse_state_epoch(struct shard_call *call)
     return shard_refuse(call, KE_FENCED_STATE_EPOCH, "The share partition has been initialized again.");
 }
 
-// A mirror's copy that was cut or emptied can be promoted below a start offset that was copied earlier. The
-// group would skip the records that take those offsets, so such a start counts as the fork.
+// A mirror's copy that was cut or emptied can be promoted below a start offset that was copied earlier, or
+// below records that members have acknowledged out of order. The group would skip the records that take those
+// offsets. So such a state loses its batches, and starts at the fork at the latest.
 static bool may_be_beyond_fork(struct history_entry fork, const struct share_state *state)
 {
-    return state->leader_epoch < fork.epoch && state->start > 0 && state->start > fork.offset;
+    log_offset last =
+        state->batches_count > 0 ? state->batches[state->batches_count - 1].last : state->start - 1;
+    return state->leader_epoch < fork.epoch && last >= 0 && last >= fork.offset;
+}
+
+static log_offset start_within(struct history_entry fork, const struct share_state *state)
+{
+    return state->start < fork.offset ? state->start : fork.offset;
 }
 
 // The promotion that made this site the writer. Its epoch is -1 if there is none.
@@ -102,8 +110,9 @@ static int16_t limit_to_fork(struct shard *s, struct shard_call *call, const str
     if (fork.offset < 0)
         return shard_refuse(call, KE_COORDINATOR_LOAD_IN_PROGRESS, "The partition is being promoted.");
     share_entry__set(s, e,
-                     &(struct share_state){
-                         .state_epoch = e->state.state_epoch, .leader_epoch = reader, .start = fork.offset});
+                     &(struct share_state){.state_epoch = e->state.state_epoch,
+                                           .leader_epoch = reader,
+                                           .start = start_within(fork, &e->state)});
     e->changed = s->wall;
     share_records__snapshot(s, e);
     return KE_NONE;
@@ -183,7 +192,7 @@ static void summarize(const struct shard *s, struct shard_call *call, const stru
     *out = e ? e->state : (struct share_state){.start = SHARE_UNSET, .complete = SHARE_UNSET};
     struct history_entry fork = fork_of(s, key);
     if (may_be_beyond_fork(fork, out) && fork.offset >= 0) {
-        out->start = fork.offset;
+        out->start = start_within(fork, out);
         out->complete = 0;
     }
     out->batches = NULL;

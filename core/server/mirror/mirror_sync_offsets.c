@@ -179,9 +179,11 @@ static void change_to_fork(struct sync_task *t, int32_t first, int32_t end, stru
                  topic->now->local.origin.adopted == 0 &&
                  mirrored_partition_in(t->round.image, topic->id, index).cut_kind == CUT_OF_DRILL)
             fork = 0;
-        if (local->offset > fork)
-            changes->offsets[changes->count++] =
-                (struct offset_change){&g->offsets[i], fork, local->offset, local->origin};
+        // A share group may have acknowledged records beyond the cut while its start is still below it. Only
+        // a new start drops those acknowledgements.
+        if (local->offset > fork || (g->share && local->offset >= 0))
+            changes->offsets[changes->count++] = (struct offset_change){
+                &g->offsets[i], local->offset < fork ? local->offset : fork, local->offset, local->origin};
     }
 }
 

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include "core/base/arena.h"
+#include "core/server/partition/mirror/partition_mirror.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/tier/partition_tier.h"
 #include "core/server/request/error_map.h"
@@ -178,7 +179,10 @@ bool partition_watch_end(struct partition *p, leader_epoch since, struct partiti
     if (error == KE_NONE)
         error = partition_know_end_locked(p);
     *out = snapshot_locked(p, error);
-    bool leads_on = error == KE_NONE && (since < 0 || out->epoch == since || out->epoch - 1 == since);
+    // A mirror cuts the log of a leader that stays. A reader that went on would take what it knows of the cut
+    // records for the new ones at their offsets, and skip these.
+    bool is_next = out->epoch - 1 == since && !(p->mirror && partition_mirror_has_switched_locked(p, since));
+    bool leads_on = error == KE_NONE && (since < 0 || out->epoch == since || is_next);
     if (leads_on && last_stable)
         *last_stable = plog_last_stable(p->log, out->high_watermark);
     if (leads_on && watch && !list_is_linked(&watch->link)) {

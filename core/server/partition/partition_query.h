@@ -68,9 +68,9 @@ int16_t partition_end_of_epoch(struct partition *p, leader_epoch current_epoch, 
 int partition_read_as_leader(struct partition *p, leader_epoch epoch, struct plog_read_args *args,
                              struct slice *batches, struct errmsg *why);
 
-// For a reader that follows a leader's log by itself. True if the replica has led without a break since the
-// epoch `since` (-1: any). Only then is *last_stable set, and `watch` armed to wake `waiter`. Both may be
-// NULL; the last stable offset needs even an empty log loaded.
+// For a reader that follows a leader's log by itself. True if the replica has led without a break or a
+// mirror's switch since the epoch `since` (-1: any). Only then is *last_stable set, and `watch` armed to wake
+// `waiter`. Both may be NULL; the last stable offset needs even an empty log loaded.
 bool partition_watch_end(struct partition *p, leader_epoch since, struct partition_watch *watch,
                          struct waiter *waiter, struct partition_snapshot *out, log_offset *last_stable);
 

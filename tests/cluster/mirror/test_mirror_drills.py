@@ -7,7 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 import monitoring
 import pytest
 import replicated
+import share_wire
 import txn_wire
+import wire
 from confluent_kafka import Consumer, KafkaException, TopicPartition
 from sites import SINGLE, Site, keyed, until, wait_equal
 from test_mirror_owners import config, principals, wait_listed, wait_whole_round
@@ -162,6 +164,27 @@ def test_a_drill_on_the_old_primary_makes_no_share_group_skip_records(east, west
     east.admin('mirror', 'discard', 'skip')
     east.admin('mirror', 'reverse', 'skip', '--yes')
     assert share_start(east, 'skip-share') == 1
+
+
+def test_a_share_group_forgets_what_it_accepted_in_a_drill_behind_an_open_record(east, west):
+    east.create_topic('ahead-acks', [[1]])
+    east.write('ahead-acks', b'done', b'open')
+    east.admin('groups', 'reset-offsets', 'ahead-acks', '--share', '--topic', 'ahead-acks', '--to-offset', '1')
+    west.mirror('ahead-acks', east, '--groups', 'ahead-acks')
+    until('the start', lambda: share_start(west, 'ahead-acks') == 1)
+    west.admin('mirror', 'drill', 'ahead-acks')
+    west.write('ahead-acks', b'test', b'test')
+    [partition] = share_wire.join(west.nodes, 'ahead-acks', 'member', ['ahead-acks'])
+    with share_wire.ShareSession(west.wait_leader('ahead-acks').port, 'ahead-acks', [partition]) as session:
+        [(_, last, _)] = session.acquire()[partition]
+        assert session.acknowledge({partition: [(2, last, share_wire.ACCEPT)]}, close=True)[partition].ack_error == 0
+    for node in west.nodes:
+        with wire.Client(node.port) as client:
+            share_wire.heartbeat(client, 'ahead-acks', 'member', -1)
+    west.admin('mirror', 'discard', 'ahead-acks')
+    east.write('ahead-acks', b'real', b'real')
+    west.promote('ahead-acks')
+    assert west.admin('consume', 'ahead-acks', '--share-group', 'ahead-acks', '-n', '3').stdout == 'open\nreal\nreal\n'
 
 
 def test_the_old_primarys_share_group_skips_nothing_although_the_offsets_had_to_wait(east, west):

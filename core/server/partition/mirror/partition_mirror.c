@@ -340,6 +340,12 @@ static restriction_set restrictions_of_promoted(const struct partition *p)
            restriction_if(RESTRICTION_DRILL_TAIL, leads && drill_has_tail(p));
 }
 
+bool partition_mirror_has_switched_locked(const struct partition *p, leader_epoch epoch)
+{
+    MUST_HOLD(&p->lock);
+    return p->mirror->role.cut_epoch > epoch || p->mirror->role.fork_epoch > epoch;
+}
+
 restriction_set partition_mirror_restrictions_locked(const struct partition *p)
 {
     MUST_HOLD(&p->lock);

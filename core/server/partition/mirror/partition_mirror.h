@@ -80,6 +80,8 @@ void partition_set_mirror(struct partition *p, const struct mirrored_partition *
 
 // ---- for the partition's own files, if it has mirror state
 restriction_set partition_mirror_restrictions_locked(const struct partition *p);
+// Whether a cut or a promotion has begun after `epoch`. Offsets may have been given to other records then.
+bool partition_mirror_has_switched_locked(const struct partition *p, leader_epoch epoch);
 // What becomes of a client's batch or a coordinator's marker.
 enum mirror_admission {
     MIRROR_ADMITS,       // the ordinary checks apply
