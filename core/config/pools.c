@@ -50,8 +50,9 @@ const struct pool_spec pool_specs[POOL_KINDS] = {
     [POOL_TXN] = {"txn", 1, "", "Matches the patterns of ListTransactions."},
     [POOL_STATS] = {"stats", 4, "",
                     "Reports on replicas and lag, so that monitoring delays no flush or read."},
-    [POOL_AUTOPILOT] = {"autopilot", 1, "",
-                        "Plans moves on the active controller, so that no heartbeat waits."},
+    [POOL_AUTOPILOT] =
+        {"autopilot", 1, "",
+         "The active controller plans replica moves here, so that planning delays no heartbeat."},
     [POOL_HEALTH] = {"health", 1, "",
                      "Checks the cluster's health on a controller, so that no heartbeat waits."},
     [POOL_CONSOLE] = {"console", 1, "",

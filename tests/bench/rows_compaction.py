@@ -12,6 +12,7 @@ import time
 from pathlib import Path
 
 from brokers import kraft, wire
+from warm_up import warm_up
 
 MIB = 1 << 20
 SHAPES = {'K1a': (1000, 'none'), 'K1b': (100, 'none'), 'K1c': (1000, 'lz4'), 'K2': (100, 'none')}  # value bytes, codec
@@ -97,7 +98,9 @@ def run(bench, rows):
             peer.settings |= {'log.cleaner.backoff.ms': 10} | ({'log.initial.task.delay.ms': 0} if peer.name == 'kafka' else {})
             peer.start()
             kraft.wait_for('a live broker', lambda: kraft.live_brokers(peer.port))
-            pass_seconds[peer] = speed(bench, peer, 'K2')['seconds']  # also warms a JVM
-        for row in rows * bench.opts.pairs:
-            for peer in peers:
+            if peer.name == 'kafka':
+                warm_up(bench, peer, rows[0], lambda jvm=peer: speed(bench, jvm, rows[0])['cpu_s_per_gb'])
+            pass_seconds[peer] = speed(bench, peer, 'K2')['seconds']
+        for row in rows:
+            for peer in bench.in_turns(peers):
                 bench.record(row, peer, latency(bench, peer, pass_seconds[peer]) if row == 'K2' else speed(bench, peer, row))

@@ -21,6 +21,7 @@ import threading
 import time
 
 from brokers import HOST, Kafka, kraft
+from warm_up import warm_up
 
 MIB = 1 << 20
 ROWS = ['P5j', 'P5r', 'P8', 'P9', 'P9b', 'F4', 'F5']
@@ -179,6 +180,13 @@ LOADS = {'P5j': functools.partial(stock_client, send_with_java), 'P5r': functool
          'F4': cold_fetch, 'F5': beside_cold_readers}
 
 
+def warm_round(bench, peer, rows):
+    before = peer.cpu()
+    for row in rows:
+        LOADS[row](bench, peer)
+    return peer.cpu() - before
+
+
 def run(bench, rows):
     with contextlib.ExitStack() as running:
         peers = [bench.single(name) for name in bench.opts.peers if name != 'null']
@@ -188,8 +196,8 @@ def run(bench, rows):
             kraft.wait_for('a live broker', functools.partial(kraft.live_brokers, peer.port))
             if {'F4', 'F5'} & set(rows):
                 fill_cold_topics(bench, peer)
-            for row in rows if peer.name == 'kafka' else ():  # warms the JVM
-                LOADS[row](bench, peer)
+            if peer.name == 'kafka':
+                warm_up(bench, peer, rows[0], functools.partial(warm_round, bench, peer, rows))
         for row in rows:
             for peer in bench.in_turns(peers):
                 bench.record(row, peer, LOADS[row](bench, peer))

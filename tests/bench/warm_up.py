@@ -20,9 +20,9 @@ class Round(NamedTuple):
     cpu: float | None  # for a fixed amount of work; None if the cluster fell behind
 
 
-def favor_compilers(trio: Any) -> None:
+def favor_compilers(peer: Any) -> None:
     """Lets the JVMs compile beside a load that saturates a cold broker. Only root may."""
-    for node in trio.nodes:
+    for node in getattr(peer, 'nodes', [peer]):
         for task in Path(f'/proc/{node.process.pid}/task').iterdir():
             with contextlib.suppress(OSError):
                 if 'Compiler' in (task / 'comm').read_text():
@@ -36,17 +36,17 @@ def has_stopped_falling(rounds: list[Round]) -> bool:
     return len(before) == len(after) == ROUNDS and statistics.median(after) >= STEADY * statistics.median(before)
 
 
-def warm_up(bench: Any, trio: Any, row: str, one_round: Callable[[], float | None]) -> None:
-    """A round returns its `cpu`. The row ROW-warm-up says whether that stopped falling within --warm-seconds."""
-    favor_compilers(trio)
+def warm_up(bench: Any, peer: Any, row: str, one_round: Callable[[], float | None]) -> None:
+    """`peer` is one node or three. A round returns its `cpu`. The row ROW-warm-up says whether that stopped falling within --warm-seconds."""
+    favor_compilers(peer)
     begun = time.monotonic()
     rounds: list[Round] = []
     while not has_stopped_falling(rounds) and time.monotonic() < begun + bench.opts.warm_seconds:
         cpu = one_round()
         rounds.append(Round(time.monotonic(), cpu))
         shown = 'fell behind' if cpu is None else f'CPU {cpu:.4g}'
-        print(f'  {trio.name} warm-up after {rounds[-1].ended - begun:.0f} s: {shown}', file=sys.stderr, flush=True)
+        print(f'  {peer.name} warm-up after {rounds[-1].ended - begun:.0f} s: {shown}', file=sys.stderr, flush=True)
     warm = has_stopped_falling(rounds)
     if not warm:
-        print(f'  {trio.name} is NOT warm, so its figures are no fair comparison: raise --warm-seconds', file=sys.stderr, flush=True)
-    bench.record(f'{row}-warm-up', trio, {'warm': int(warm), 'warm_up_s': time.monotonic() - begun})
+        print(f'  {peer.name} is NOT warm, so its figures are no fair comparison: raise --warm-seconds', file=sys.stderr, flush=True)
+    bench.record(f'{row}-warm-up', peer, {'warm': int(warm), 'warm_up_s': time.monotonic() - begun})

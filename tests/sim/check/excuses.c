@@ -299,7 +299,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .cause = "a failback sets a group back to its cut, or a drill's client commits after the discard",
             .scope = "that group's offset on the copy",
             .ends = "when the group commits at the source",
-            .row = "A failback or a discard sets a group back",
+            .row = "A failback or the end of a drill rewinds a group's offsets",
         },
     [EXCUSE_SHARE_START_ONLY] =
         {
