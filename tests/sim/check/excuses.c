@@ -395,6 +395,14 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .ends = "when its next connection has timed out, and it has asked its bootstrap brokers",
             .row = "A client has read its metadata while only one",
         },
+    [EXCUSE_ELR_OFF] =
+        {
+            .name = "elr-off",
+            .cause = "the cluster has no ELR, and every member of an ISR is away",
+            .scope = "that this partition has no leader",
+            .ends = "when one of them returns",
+            .row = "In a cluster without eligible leader replicas, all brokers",
+        },
     [EXCUSE_SECOND_LOG] =
         {
             .name = "second-log",

@@ -32,6 +32,15 @@ static bool can_do_without(struct run *r, const struct ledger_partition *p, cons
     return 2 * away < ip->replicas_count && away < min_isr;
 }
 
+// Without the ELR, nothing records that a replica outside the ISR has every committed record.
+static bool needs_elr(struct run *r, const struct image_partition *ip)
+{
+    for (int32_t i = 0; i < ip->isr_count; i++)
+        if (!is_away(r, sim_broker(&r->sim, partition_isr(ip)[i])))
+            return false;
+    return !r->sim.plan->elr && ip->isr_count > 0 && sim_excused(&r->sim, EXCUSE_ELR_OFF);
+}
+
 const char *run_outage_open(struct run *r)
 {
     static char text[96];
@@ -39,7 +48,8 @@ const char *run_outage_open(struct run *r)
     for (size_t i = 0; has_quorum(r) && i < sim_ledger_count(l); i++) {
         const struct ledger_partition *p = sim_ledger_at(l, i);
         const struct image_partition *ip = image_partition(sim_committed(&r->sim), p->topic_id, p->partition);
-        if (!ip || !run_truth_can_prove(r, p) || !can_do_without(r, p, ip) || sim_leader_of(&r->sim, p))
+        if (!ip || !run_truth_can_prove(r, p) || !can_do_without(r, p, ip) || sim_leader_of(&r->sim, p) ||
+            needs_elr(r, ip))
             continue;
         (void)snprintf(text, sizeof text, "%s-%d has no leader", p->topic, p->partition);
         return text;
