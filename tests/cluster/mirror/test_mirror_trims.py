@@ -20,6 +20,12 @@ def trims_of(site, topic):
     return [e['id'] for e in entries if e['type'] == 'records_removed' and e['subject'] == topic]
 
 
+def left_by_retention(site, topic):
+    """Reads only once one record is left, because a consumer fails if the retention overtakes it."""
+    until('the removal', lambda: site.offset(topic, EARLIEST) == site.offset(topic) - 1)
+    return site.values(topic)
+
+
 def test_a_trim_after_a_failback_is_an_entry_of_its_own_with_the_new_records(east, west):
     name = 'retrimmed'
     east.create_topic(name, [[1]], SMALL_SEGMENTS)
@@ -70,7 +76,7 @@ def test_a_retention_that_lasts_across_a_failback_has_an_entry_for_each_side(eas
     west.admin('mirror', 'reverse', name)
     east.admin('mirror', 'reverse', name)
     new = write(east, name, 'new', 3)
-    until('the removal', lambda: east.values(name) == new[2:])
+    assert left_by_retention(east, name) == new[2:]
     later, earlier = trims_of(east, name)
     assert f'Entry {earlier} has what was removed before' in east.admin('undo', later, '--dry-run').stdout
     assert (undone(east, later), undone(east, earlier)) == (new[:2], tail[:7])
@@ -84,7 +90,7 @@ def test_a_retention_is_put_back_at_the_source_before_its_undo_on_the_copy(east,
     old = write(east, name, 'old', 3)
     wait_equal(east, west, name)
     east.admin('topics', 'alter', name, '--config', 'retention.bytes=1', '--yes')
-    until('the removal', lambda: east.values(name) == old[2:])
+    assert left_by_retention(east, name) == old[2:]
     west.admin('mirror', 'reverse', name)
     entry, = trims_of(east, name)
     refused = east.admin('undo', entry, check=False)
@@ -106,7 +112,7 @@ def test_an_accepted_retention_gets_no_new_entry_from_the_one_before_the_failbac
     later, earlier = until('both entries', lambda: len(ids := trims_of(east, name)) == 2 and ids)
     east.admin('accept', later, '--yes')
     new = write(east, name, 'new', 3)
-    until('the removal', lambda: east.values(name) == new[2:])
+    assert left_by_retention(east, name) == new[2:]
     assert trims_of(east, name) == [earlier]
 
 
