@@ -114,8 +114,9 @@ static bool clear_watermark(struct partition *p)
 
 // ---- batches
 
-// A failed checkpoint does not stop the deletion, which may free a full disk. A failed sync takes the
-// directory offline.
+// The checkpoints know a log only by its name. If one outlasts the log, a start after a crash takes a newer
+// topic of that name for lost. A failed checkpoint does not stop the deletion, which may free a full disk or
+// the last descriptors, so it is written again afterwards. A failed sync takes the directory offline.
 static void retire_batch(struct replica_manager *m, struct log_dir *dir, struct list *batch)
 {
     bool has_cleared = false;
@@ -124,8 +125,7 @@ static void retire_batch(struct replica_manager *m, struct log_dir *dir, struct 
         struct partition *p = LIST_ENTRY(it, struct queued, link)->retirement.partition;
         has_cleared |= p != NULL && clear_watermark(p);
     }
-    if (has_cleared)
-        (void)log_dir_checkpoint_hw(dir, NULL);
+    bool is_checkpoint_stale = has_cleared && log_dir_checkpoint_hw(dir, NULL) != 0;
     LIST_FOR_EACH(it, batch)
     {
         const struct retirement *r = &LIST_ENTRY(it, struct queued, link)->retirement;
@@ -137,7 +137,8 @@ static void retire_batch(struct replica_manager *m, struct log_dir *dir, struct 
     }
     if (!log_dir_is_offline(dir))
         (void)log_dir_sync_retired(dir, NULL);
-    if (replica_manager_has_postponed(m)) // or the thread that applies images would write them
+    // With postponed replicas, the thread that applies images would otherwise write the checkpoints.
+    if (is_checkpoint_stale || replica_manager_has_postponed(m))
         (void)log_dir_checkpoint(dir, NULL);
 }
 
