@@ -365,8 +365,8 @@ int plog__read_aborted(const struct segment_place *at, log_offset base, int64_t 
 // The index of segment `i`, rebuilt if its file is missing or wrong. For the active segment, `out` is the
 // log's own.
 int plog__load_aborted(struct partition_log *log, unsigned i, struct txn_index *out, struct errmsg *msg);
-// Replaces the segment's .txnindex, or removes it if `t` is empty. Not synced.
-int plog__store_aborted(struct partition_log *log, struct segment *s, const struct txn_index *t,
+// Replaces the segment's .txnindex, or removes it if `t` is empty. Unless `durable`, the next flush syncs it.
+int plog__store_aborted(struct partition_log *log, struct segment *s, const struct txn_index *t, bool durable,
                         struct errmsg *msg);
 
 // ---- purges (log_purge.c) ---------------------------------------------------------------------------------

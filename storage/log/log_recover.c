@@ -266,7 +266,7 @@ static int finish_closed(struct recovery *r, struct segment *s, log_offset next_
         rc = segment_write_indexes(s, &r->at, msg);
     }
     if (rc == 0 && (r->aborted.count || s->has_aborted))
-        rc = plog__store_aborted(r->log, s, &r->aborted, msg);
+        rc = plog__store_aborted(r->log, s, &r->aborted, false, msg);
     if (rc == ERR_NOSPACE)
         rc = leave_unindexed(r, s, msg);
     if (rc == 0)

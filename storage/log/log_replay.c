@@ -201,13 +201,15 @@ static int feed_segment(struct replay *r, unsigned i, struct txn_index *aborted,
     return rc;
 }
 
-// The active segment's index lives in memory, and is written with the next flush.
+// A closed segment may lie below the recovery point, so that no recovery reads it again. If a power cut tore
+// both its new index and `checksums`, the rest of that index would pass for whole, and aborted records would
+// be delivered. So this index is synced. That of the active segment lives in memory until the next flush.
 static int keep_aborted(struct partition_log *log, unsigned i, struct txn_index *aborted, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
     log->changed = true;
     if (i + 1 < l->count)
-        return plog__store_aborted(log, l->segments[i], aborted, msg);
+        return plog__store_aborted(log, l->segments[i], aborted, true, msg);
     txn_index_fini(&l->aborted);
     l->aborted = *aborted;
     l->aborted.dirty = true;

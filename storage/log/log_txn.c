@@ -72,7 +72,7 @@ int plog__load_aborted(struct partition_log *log, unsigned i, struct txn_index *
     return rc || i + 1 == l->count ? rc : read_aborted(log, s, out, msg);
 }
 
-int plog__store_aborted(struct partition_log *log, struct segment *s, const struct txn_index *t,
+int plog__store_aborted(struct partition_log *log, struct segment *s, const struct txn_index *t, bool durable,
                         struct errmsg *msg)
 {
     char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
@@ -84,7 +84,7 @@ int plog__store_aborted(struct partition_log *log, struct segment *s, const stru
     size_t len;
     txn_index_encode(t, &data, &len);
     struct vfs *fs = log_dir_fs(log->dir);
-    int rc = len ? file_cache_replace_small(log->dir->files, fs, path, slice_of(data, len), false, msg)
+    int rc = len ? file_cache_replace_small(log->dir->files, fs, path, slice_of(data, len), durable, msg)
                  : small_file_remove(fs, path, msg);
     if (rc == 0) {
         s->has_aborted = len > 0;
@@ -99,7 +99,7 @@ int plog__write_aborted(struct partition_log *log, struct errmsg *msg)
 {
     struct segment *s = plog__active(log);
     struct txn_index *aborted = &log->loaded->aborted;
-    int rc = s && aborted->dirty ? plog__store_aborted(log, s, aborted, msg) : 0;
+    int rc = s && aborted->dirty ? plog__store_aborted(log, s, aborted, false, msg) : 0;
     if (s && rc == 0)
         aborted->dirty = false;
     return rc;

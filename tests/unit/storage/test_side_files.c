@@ -452,6 +452,28 @@ static void transaction_indexes_that_vanish_under_a_running_log_are_rebuilt(void
     world_fini(&w);
 }
 
+static void a_rebuilt_transaction_index_outlives_a_power_failure_that_takes_the_checksums(void **state)
+{
+    struct world w;
+    struct strbuf expected;
+    world_init(&w, false);
+    fill(&w, 13);
+    describe(w.log, &expected);
+    stop(&w, true);
+    remove_matching(&w, ".txnindex");
+    start(&w);
+    plog_drop(w.log);
+    store_drop_dir(&w.store);
+    remove_matching(&w, "checksums");
+    struct vfs *fs = vfs_faulty_fs(w.store.disk);
+    assert_int_equal(fs->ops->sync_dir(fs, DIR), 0); // the new names last, whatever their files hold
+    vfs_faulty_crash_hard(w.store.disk);
+    start(&w);
+    expect_described(&w, &expected, "after the power failure");
+    strbuf_fini(&expected);
+    world_fini(&w);
+}
+
 static void a_trim_outlives_the_checkpoint_of_the_log_starts(void **state)
 {
     const char *path = "/data/log-start-offset-checkpoint";
@@ -957,6 +979,7 @@ TEST_GROUP("side_files")
         cmocka_unit_test(all_indexes_or_all_side_files_may_be_removed),
         cmocka_unit_test(a_rebuild_that_was_never_stored_is_done_again),
         cmocka_unit_test(transaction_indexes_that_vanish_under_a_running_log_are_rebuilt),
+        cmocka_unit_test(a_rebuilt_transaction_index_outlives_a_power_failure_that_takes_the_checksums),
         cmocka_unit_test(a_trim_outlives_the_checkpoint_of_the_log_starts),
         cmocka_unit_test(no_flipped_bit_raises_the_log_start),
         cmocka_unit_test(a_batch_that_was_truncated_does_not_return_with_an_old_copy_of_its_segment),
