@@ -403,6 +403,14 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .ends = "when one of them returns",
             .row = "In a cluster without eligible leader replicas, all brokers",
         },
+    [EXCUSE_OVERLOAD] =
+        {
+            .name = "overload",
+            .cause = "a disk without a fault has had a backlog of new segments for ten seconds",
+            .scope = "that the followers do not catch up while the clients go on writing",
+            .ends = "at once: the clients stop, and the cluster must then become well",
+            .row = "Producers write faster than a broker's disk",
+        },
     [EXCUSE_SECOND_LOG] =
         {
             .name = "second-log",

@@ -171,6 +171,7 @@ struct run {
     uint64_t last_us, same_time;    // hang: events at one time
     uint64_t leaderless_ms;         // since when the operator waits before unclean elections
     uint64_t distracted_ms;         // until then the operator does not look at health
+    mono_us healed_us;              // when that was
     mono_us health_us;              // when health was last asked on behalf of a waiting client
     bool stops_all;                 // it then listed a cause that may hold up any client
     bool stops_coordinators;        // or one of an internal or the transactional topic

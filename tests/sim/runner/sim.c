@@ -21,6 +21,7 @@
 #include "tests/sim/mirror.h"
 #include "tests/sim/runner/trace.h"
 
+#define OVERLOAD_US 10000000                // for which a disk has had a backlog without a fault
 #define SAME_TIME_MAX 2000000               // events at one time: something turns in circles
 #define IDLE_RUNS 4                         // one of so many
 #define REST_MS 300                         // until connections are closed and what was under way is over
@@ -262,6 +263,26 @@ static bool all_is_well(struct run *r, const char **why_not)
     return !open && sim_cluster_is_well(r->sim.cluster, why_not);
 }
 
+// A producer without acknowledgements can fill tiny segments faster than a slow disk starts new ones. No
+// follower can catch up beside that load, so the cluster then has to become well without it.
+static void stop_overload(struct run *r)
+{
+    mono_us now = world_now(r->sim.world);
+    if (!r->faults_over || now < r->healed_us + OVERLOAD_US)
+        return;
+    for (unsigned i = 0; i < sim_cluster_count(r->sim.cluster); i++) {
+        struct world_host *host = sim_cluster_node(r->sim.cluster, i)->host;
+        if (world_host_has_backlog(host, "files", now - OVERLOAD_US) && sim_excused(&r->sim, EXCUSE_OVERLOAD))
+            sim_load_stop(r->sim.load);
+    }
+}
+
+static bool is_well_again(struct run *r, const char **why_not)
+{
+    stop_overload(r);
+    return all_is_well(r, why_not);
+}
+
 static bool load_is_idle(struct run *r, const char **why_not)
 {
     *why_not = sim_load_waiting_for(r->sim.load);
@@ -311,7 +332,7 @@ static void become_healthy(struct run *r)
 static void become_well(struct run *r)
 {
     struct sim_note note = {.kind = NOTE_WELL, .client = -1};
-    settle(r, r->sim.plan->settle_ms, all_is_well);
+    settle(r, r->sim.plan->settle_ms, is_well_again);
     for (struct run *x = r; x; x = x->standby)
         sim_note(&x->sim, &note);
 }
@@ -330,6 +351,7 @@ static void heal(struct run *r)
 {
     struct sim *s = &r->sim;
     r->faults_over = true;
+    r->healed_us = world_now(s->world);
     sim_trace(s, "run", "the faults are over");
     run_heal(r);
     run_copies_go(r);

@@ -163,6 +163,8 @@ unsigned world_conns_lost(const struct world_host *h); // those whose peer vanis
 // faults of one disk: vfs_faulty.h, on world_host_disk.
 // A slow disk; 0, 0: as the world's. Jobs of pools take that long, and so does each sync that a loop makes.
 void world_host_set_disk_us(struct world_host *h, uint32_t min, uint32_t max);
+// Whether every job of such a pool has had to wait for a worker since that time.
+bool world_host_has_backlog(struct world_host *h, const char *pool_name, mono_us since);
 // From then on it is as the world's again: a loop that syncs many times in one turn comes that far.
 void world_host_disk_heals_at(struct world_host *h, mono_us at);
 void world_host_set_job_us(struct world_host *h, uint32_t min, uint32_t max); // of the jobs alone

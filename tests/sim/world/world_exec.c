@@ -284,6 +284,18 @@ void world_job_event(struct world *w, struct world_event *e)
     world_schedule(w, at + w->job_extra_us, EVENT_DONE, e->node, loop, q);
 }
 
+bool world_host_has_backlog(struct world_host *h, const char *pool_name, mono_us since)
+{
+    for (const struct node_pool *p = h->node ? h->node->pools : NULL; p; p = p->next) {
+        bool has_backlog = strcmp(p->name, pool_name) == 0 && p->queued_since <= since;
+        for (unsigned i = 0; i < p->threads; i++)
+            has_backlog = has_backlog && p->free_at[i] > h->w->now;
+        if (has_backlog)
+            return true;
+    }
+    return false;
+}
+
 void node_pool_run(struct node_pool *pool, struct node_job *j)
 {
     struct world *w = pool->node->w;
@@ -296,6 +308,8 @@ void node_pool_run(struct node_pool *pool, struct node_job *j)
     mono_us start = pool->free_at[best] > w->now ? pool->free_at[best] : w->now;
     mono_us took = w->disks == WORLD_JOBS_WAIT ? world_job_us(pool->node->host, start) : w->times.post_us_max;
     pool->free_at[best] = start + took;
+    if (start == w->now)
+        pool->queued_since = w->now;
     *q = (struct queued_job){pool, j, best};
     pool->node->jobs++;
     world_schedule(w, start + took, EVENT_JOB, pool->node, NULL, q);

@@ -68,6 +68,7 @@ struct node_pool {
     char name[32];          // for people
     unsigned threads;       // workers
     mono_us free_at[8];     // when each worker is free
+    mono_us queued_since;   // when a job last found a free worker
     unsigned busy;          // workers whose calls wait
 };
 struct node_listener {
