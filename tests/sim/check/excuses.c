@@ -403,6 +403,16 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .ends = "when one of them returns",
             .row = "In a cluster without eligible leader replicas, all brokers",
         },
+    [EXCUSE_TRIM_TAKEN_BACK] =
+        {
+            .name = "trim-taken-back",
+            .cause =
+                "a follower copied its log again because its leader began earlier, and all of the ISR and "
+                "the ELR are away",
+            .scope = "that this partition has no leader",
+            .ends = "when one of them returns",
+            .row = "A power cut makes a leader forget a trim",
+        },
     [EXCUSE_OVERLOAD] =
         {
             .name = "overload",

@@ -32,13 +32,25 @@ static bool can_do_without(struct run *r, const struct ledger_partition *p, cons
     return 2 * away < ip->replicas_count && away < min_isr;
 }
 
-// Without the ELR, nothing records that a replica outside the ISR has every committed record.
-static bool needs_elr(struct run *r, const struct image_partition *ip)
+static bool are_away(struct run *r, const broker_id *brokers, int32_t count)
 {
-    for (int32_t i = 0; i < ip->isr_count; i++)
-        if (!is_away(r, sim_broker(&r->sim, partition_isr(ip)[i])))
+    for (int32_t i = 0; i < count; i++)
+        if (!is_away(r, sim_broker(&r->sim, brokers[i])))
             return false;
-    return !r->sim.plan->elr && ip->isr_count > 0 && sim_excused(&r->sim, EXCUSE_ELR_OFF);
+    return true;
+}
+
+// Whether the partition may wait for the only replicas that are known to have every committed record.
+static bool is_excused(struct run *r, const struct ledger_partition *p, const struct image_partition *ip)
+{
+    char name[64];
+    (void)snprintf(name, sizeof name, " log=%s-%d ", p->topic, p->partition);
+    if (ip->isr_count + ip->elr_count == 0 || !are_away(r, partition_isr(ip), ip->isr_count) ||
+        !are_away(r, partition_elr(ip), ip->elr_count))
+        return false;
+    if (!r->sim.plan->elr)
+        return sim_excused(&r->sim, EXCUSE_ELR_OFF);
+    return strstr(r->recopied_logs, name) && sim_excused(&r->sim, EXCUSE_TRIM_TAKEN_BACK);
 }
 
 const char *run_outage_open(struct run *r)
@@ -49,7 +61,7 @@ const char *run_outage_open(struct run *r)
         const struct ledger_partition *p = sim_ledger_at(l, i);
         const struct image_partition *ip = image_partition(sim_committed(&r->sim), p->topic_id, p->partition);
         if (!ip || !run_truth_can_prove(r, p) || !can_do_without(r, p, ip) || sim_leader_of(&r->sim, p) ||
-            needs_elr(r, ip))
+            is_excused(r, p, ip))
             continue;
         (void)snprintf(text, sizeof text, "%s-%d has no leader", p->topic, p->partition);
         return text;

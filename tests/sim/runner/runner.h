@@ -166,6 +166,7 @@ struct run {
     struct run_mild mild;
     char cut_logs[4096];            // " log=NAME " of those whose end a recovery has cut off
     char gone_logs[4096];           // the same of those that a broker found empty or missing
+    char recopied_logs[4096];       // and of those that a follower gave up because its leader began earlier
     struct sim_node *victim;        // see promises.c; NULL: none yet
     bool faults_over;               // everything was healed
     uint64_t last_us, same_time;    // hang: events at one time

@@ -342,6 +342,8 @@ static void note_logged(struct run *r, const struct sim_note *n)
         add_log_name(r->cut_logs, sizeof r->cut_logs, n->text);
     if (strstr(n->text, "log: log is missing"))
         add_log_name(r->gone_logs, sizeof r->gone_logs, n->text);
+    if (strstr(n->text, "it lacks the leader's oldest records"))
+        add_log_name(r->recopied_logs, sizeof r->recopied_logs, n->text);
     if (strstr(n->text, "set aside records of the journal"))
         run_node_of(r, n->node)->replay_met_fault = explains_incomplete_replay(r, n->node);
     if (strstr(n->text, "the journal cannot be read whole")) {
