@@ -241,6 +241,20 @@ static bool continues(const struct partition_log *log, log_offset base)
     return checksums_find(recorded, base) || (base > last->base && plog_recovery_point(log) <= last->end);
 }
 
+// The highest segment whose removal the `checksums` file may not know of; -1 none. Deleted files stay for a
+// while after that file was rewritten, so they count only if it still lists them.
+static log_offset unrecorded_removal(const struct partition_log *log, const struct log_files *files)
+{
+    const struct checksums *recorded = &log->loaded->checksums.recorded;
+    bool outdated = files->retired == INT64_MAX;
+    for (unsigned k = 0; k < files->deleted_count && !outdated; k++) {
+        const struct checksums_segment *line = checksums_find(recorded, files->deleted[k].base);
+        outdated = line &&
+                   (line->size == files->deleted[k].size || line == &recorded->segments[recorded->count - 1]);
+    }
+    return outdated ? files->retired : -1;
+}
+
 // Where the log began before its first segments were lost. The manifest has the exact log start. After a
 // crash the checkpoint may be older than a retention step, but the `checksums` file is not. Without
 // that file, the indexes of a lost segment are the last evidence.
@@ -255,23 +269,10 @@ static log_offset former_start(const struct partition_log *log, const struct log
         base = recorded->segments[0].base;
     else if (recorded->count == 0 && !log_origin_is_other(log->dir->origin))
         base = files->orphan;
-    if (base >= first || files->retired >= base)
+    log_offset removed = recorded->count > 0 ? unrecorded_removal(log, files) : files->retired;
+    if (base >= first || removed >= base)
         return first;
     return start > base ? start : base;
-}
-
-// The highest segment whose removal the `checksums` file may not know of; -1 none. Deleted files stay for a
-// while after that file was rewritten, so they count only if it still lists them.
-static log_offset unrecorded_removal(const struct partition_log *log, const struct log_files *files)
-{
-    const struct checksums *recorded = &log->loaded->checksums.recorded;
-    bool outdated = files->retired == INT64_MAX;
-    for (unsigned k = 0; k < files->deleted_count && !outdated; k++) {
-        const struct checksums_segment *line = checksums_find(recorded, files->deleted[k].base);
-        outdated = line &&
-                   (line->size == files->deleted[k].size || line == &recorded->segments[recorded->count - 1]);
-    }
-    return outdated ? files->retired : -1;
 }
 
 // Whether the `checksums` file shows that a flushed segment was cut short, or that those behind it are gone.

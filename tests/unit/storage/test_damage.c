@@ -14,6 +14,7 @@
 #include "storage/log/log_files.h"
 #include "storage/aside/log_cutoff.h"
 #include "storage/log/log_purge.h"
+#include "storage/small_file.h"
 #include "tests/unit/storage/damage_fixture.h"
 #include "tests/unit/test_group.h"
 
@@ -301,6 +302,23 @@ static void the_first_segment_of_a_log_that_was_never_flushed_is_missed(void **s
     replica_init(&r, NULL, false);
     go_down(&r, KILLED);
     remove_segment(&r, 0);
+    come_up(&r, KILLED);
+    assert_int_equal(plog_start_offset(r.locks.log), 0);
+    patch_all(&r);
+    assert_whole(&r);
+    replica_fini(&r);
+}
+
+// Compaction leaves the segment's former version as a .deleted file for a minute.
+static void a_first_segment_is_missed_beside_its_deleted_former_version(void **state)
+{
+    struct replica r;
+    replica_init(&r, NULL, true);
+    r.store.config.cleanup_compact = true;
+    go_down(&r, KILLED);
+    remove_segment(&r, 0);
+    struct vfs *fs = vfs_faulty_fs(r.store.disk);
+    assert_int_equal(small_file_write(fs, segment_path(0, ".log.deleted"), r.source, NULL), 0);
     come_up(&r, KILLED);
     assert_int_equal(plog_start_offset(r.locks.log), 0);
     patch_all(&r);
@@ -737,6 +755,7 @@ TEST_GROUP("damage")
         cmocka_unit_test(missing_and_shortened_segments_are_damage_even_in_a_compacted_log),
         cmocka_unit_test(a_first_segment_that_was_rolled_since_the_last_flush_is_missed),
         cmocka_unit_test(the_first_segment_of_a_log_that_was_never_flushed_is_missed),
+        cmocka_unit_test(a_first_segment_is_missed_beside_its_deleted_former_version),
         cmocka_unit_test(a_first_segment_is_missed_by_its_indexes_if_the_checksums_are_damaged_too),
         cmocka_unit_test(a_missing_first_segment_is_patched_when_the_log_starts_inside_a_batch),
         cmocka_unit_test(a_log_that_was_begun_anew_misses_nothing_wherever_the_process_dies),
