@@ -17,7 +17,7 @@
 //   FETCHING --offset out of range--> ASKING_END --> ASKING_START --> ON_DISK or DELAYED
 //   log start from disk --> ASKING_START --> ASKING_UNEXPIRED --> FETCHING, or ON_DISK for a full resync
 //   any --epoch is over--> STOPPED --new epoch--> FETCHING            any --other leader--> REMOVED
-//   FETCHING --belongs to another kind--> CROSSING --no request in flight--> REMOVED, and FETCHING there
+//   FETCHING --belongs to another kind--> CROSSING --no request names it--> REMOVED, and FETCHING there
 //
 // Fetchers come in sets on one loop, with one of each kind. Only those that have partitions connect. A set
 // runs one lane (fetcher_routes.h), and may give FETCHING partitions to another while no request is in

@@ -497,9 +497,8 @@ struct fetcher *fetcher_of_set(struct fetcher *f, const struct partition_key *ke
     return f;
 }
 
-struct followed_luggage followed_leave(struct followed *e)
+static struct followed_luggage leave(struct followed *e)
 {
-    MUST(e->fetcher->pending.count == 0);
     struct followed_luggage luggage = {.partition = partition_ref(e->partition),
                                        .at = e->at,
                                        .source = e->source,
@@ -514,6 +513,12 @@ struct followed_luggage followed_leave(struct followed *e)
     struct partition_key key = e->key;
     fetcher_unfollow(e->fetcher, &key);
     return luggage;
+}
+
+struct followed_luggage followed_leave(struct followed *e)
+{
+    MUST(e->fetcher->pending.count == 0);
+    return leave(e);
 }
 
 void fetcher_take_over(struct fetcher *f, const struct followed_luggage *luggage)
@@ -562,6 +567,7 @@ void fetcher__cross(struct fetcher *f)
 
 void fetcher_follow(struct fetcher *f, struct partition *p, leader_epoch epoch)
 {
+    bool is_new = fetcher__find(f, p->topic_id, p->index) == NULL;
     struct followed *e = find_or_add(f, p);
     if (e->partition == p && e->at.epoch == epoch) {
         check_health(e);
@@ -579,6 +585,13 @@ void fetcher_follow(struct fetcher *f, struct partition *p, leader_epoch epoch)
     followed__resume(e);
     f->failures = 0; // a broker that was just elected is probably reachable
     node_timer_stop(f->loop, &f->backoff);
+    // On a narrow link a response can take seconds, while a partition that has just changed its leader may
+    // refuse writes until this replica is in sync. No fetch in flight names a new one, so it need not wait.
+    if (is_new && e->state == FOLLOWED_CROSSING) {
+        struct fetcher *to = &f->set[kind_of(e)];
+        struct followed_luggage luggage = leave(e);
+        fetcher_take_over(to, &luggage);
+    }
 }
 
 void fetcher_unfollow(struct fetcher *f, const struct partition_key *key)
