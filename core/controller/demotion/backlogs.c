@@ -15,6 +15,7 @@
 #define CAUGHT_UP_AFTER_S 3        // while a leadership moves, a second may pass in which no leader counts it
 #define SLOWDOWN_MAX 4             // of a catch-up, by the writes to partitions that it has finished
 #define GROWS_AFTER_S 15           // the rates are means of up to that long
+#define GAIN_DIVISOR 4 // a backlog has stopped growing once the copy is faster than the writes by a quarter
 #define TIME_MS_MAX 1e12
 
 typedef struct kp_pace_report_backlog row;
@@ -94,7 +95,9 @@ static void conclude(struct broker_backlog *b, const struct sum *s, int32_t brok
     b->catch_up_ms = time_to_copy(b, b->bytes, all->copy_rate);
     b->stop_ms = time_to_copy(b, needed_after_a_death(s, brokers), rate_after_a_death(all));
     bool gains = all->copy_rate > all->write_rate && all->copy_rate >= all->in_sync_rate / IN_SYNC_PER_COPIED;
-    b->grows = all->bytes > 0 && all->copy_rate < all->write_rate && b->seconds > GROWS_AFTER_S;
+    // Both rates waver, so health would forget and name again a broker that copies just too slowly.
+    int64_t enough = all->write_rate + (b->grows ? all->write_rate / GAIN_DIVISOR : 0);
+    b->grows = all->bytes > 0 && all->copy_rate < enough && b->seconds > GROWS_AFTER_S;
     int64_t lacked = all->bytes + all->moved_bytes;
     bool is_large = lacked >= CATCH_UP_BYTES_MIN;
     b->loads_it = gains ? is_large || lacked >= all->copy_rate : is_large && b->seconds <= FIRST_COPY_S;
