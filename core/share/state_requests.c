@@ -41,12 +41,25 @@ static struct history_entry promotion_of(const struct mirrored_partition *p)
                                                     : (struct history_entry){.epoch = -1, .offset = -1};
 }
 
-// The same, unless the copy is known never to have been cut.
-static struct history_entry fork_of(const struct shard *s, const struct share_key *key)
+// Whether the state was last written before a cut that gave its offsets to other records.
+static bool predates_cut(const struct mirrored_partition *p, const struct share_state *state)
+{
+    return p->cut_kind != CUT_OF_RECOPY && state->leader_epoch < p->cut_epoch;
+}
+
+// The promotion, unless the copy is known never to have been cut. The mirror lowers a group's start after a
+// cut, but a promotion may come first. The group would skip what was copied in between, so the cut counts
+// then.
+static struct history_entry fork_of(const struct shard *s, const struct share_key *key,
+                                    const struct share_state *state)
 {
     struct mirrored_partition p = mirrored_partition_in(s->image, key->topic_id, key->partition);
-    bool was_never_cut = p.mode == MIRROR_MODE_PROMOTED && p.fork_kind != FORK_OF_ORIGINAL && p.cut_epoch < 0;
-    return was_never_cut ? (struct history_entry){.epoch = -1, .offset = -1} : promotion_of(&p);
+    if (p.mode == MIRROR_MODE_PROMOTED && p.fork_kind != FORK_OF_ORIGINAL && p.cut_epoch < 0)
+        return (struct history_entry){.epoch = -1, .offset = -1};
+    struct history_entry fork = promotion_of(&p);
+    if (predates_cut(&p, state) && p.cut_offset < fork.offset)
+        fork.offset = p.cut_offset;
+    return fork;
 }
 
 static int16_t initialize(struct shard *s, struct shard_call *call, const struct share_key *key,
@@ -71,6 +84,8 @@ static int16_t initialize(struct shard *s, struct shard_call *call, const struct
                                            .complete = in->start == SHARE_UNSET ? SHARE_UNSET : 0});
     struct mirrored_partition p = mirrored_partition_in(s->image, key->topic_id, key->partition);
     struct history_entry fork = promotion_of(&p);
+    if (predates_cut(&p, &e->state)) // but this start was chosen after the cut
+        e->state.leader_epoch = p.cut_epoch;
     if (may_be_beyond_fork(fork, &e->state)) // but this start was chosen after the promotion
         e->state.leader_epoch = fork.epoch;
     e->initial_start = in->start;
@@ -104,7 +119,7 @@ static int16_t limit_to_fork(struct shard *s, struct shard_call *call, const str
     if (mirrored_partition_in(s->image, key->topic_id, key->partition).mode == MIRROR_MODE_COPY &&
         reader > image_partition(s->image, key->topic_id, key->partition)->epoch)
         return shard_refuse(call, KE_COORDINATOR_LOAD_IN_PROGRESS, "The partition may have been promoted.");
-    struct history_entry fork = fork_of(s, key);
+    struct history_entry fork = fork_of(s, key, &e->state);
     if (reader < fork.epoch || !may_be_beyond_fork(fork, &e->state))
         return KE_NONE;
     if (fork.offset < 0)
@@ -190,7 +205,7 @@ static void summarize(const struct shard *s, struct shard_call *call, const stru
                       const struct share_entry *e, struct share_state *out)
 {
     *out = e ? e->state : (struct share_state){.start = SHARE_UNSET, .complete = SHARE_UNSET};
-    struct history_entry fork = fork_of(s, key);
+    struct history_entry fork = fork_of(s, key, out);
     if (may_be_beyond_fork(fork, out) && fork.offset >= 0) {
         out->start = start_within(fork, out);
         out->complete = 0;
