@@ -144,25 +144,36 @@ void share_session_remove(struct share_session *s, struct session_item *item)
 
 // ---- the end of a session
 
+static struct slice key_of(const struct share_session *s)
+{
+    return slice_of(s->key, 1 + s->member.len + s->group.len);
+}
+
+static bool has_successor(const struct share_session *s)
+{
+    mutex_lock(&s->stripe->lock);
+    bool has = hmap_get(&s->stripe->sessions, key_of(s)) != NULL;
+    mutex_unlock(&s->stripe->lock);
+    return has;
+}
+
+// A session that loses its connection during a request is disposed of when that request ends. The member may
+// hold records of a new session by then, which others must not get. So only its last session releases.
 static void dispose(struct node_task *t)
 {
     struct share_session *s = LIST_ENTRY(t, struct share_session, disposal);
+    bool releases = s->releases && !has_successor(s);
     if (s->watch.conn)
         request_watch_drop(&s->watch);
     for (struct list_node *n; (n = list_pop(&s->items));) {
         struct session_item *item = LIST_ENTRY(n, struct session_item, link);
-        if (s->releases && item->waiter.partition)
+        if (releases && item->waiter.partition)
             share_partition_abandon(&item->waiter, s->holder, NULL);
         share_session_remove(s, item);
     }
     hmap_fini(&s->by_key);
     charge(s, -s->charged);
     mem_free(s);
-}
-
-static struct slice key_of(const struct share_session *s)
-{
-    return slice_of(s->key, 1 + s->member.len + s->group.len);
 }
 
 static void close_locked(struct share_session *s, bool releases)
