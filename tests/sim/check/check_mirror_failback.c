@@ -12,6 +12,7 @@
 #include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/check/records.h"
 #include "tests/sim/check/remote_log.h"
+#include "tests/sim/cluster/replica.h"
 #include "tests/sim/check/transactions.h"
 #include "tests/sim/cluster/format.h"
 
@@ -97,12 +98,32 @@ static struct mirror_split *open_split(const struct mirror_pair *pair)
     return m->splits = split;
 }
 
+// A cut that runs into damage or into the tier ends the log below the fork. A promotion by force may come
+// before the mirror has copied the rest again, and then gives those offsets to other records.
+static void forget_uncopied(const struct mirror_pair *pair)
+{
+    struct sim *s = pair->sim;
+    struct ledger_partition *p = pair->copy;
+    const struct partition *leader = sim_leader_of(s, p);
+    bool may_be_short = s->plan->tiered || plan_has_event(s->plan, PLAN_DAMAGE);
+    if (!leader || !may_be_short || pair->state.cut_epoch < 0 ||
+        (log_offset)p->count > pair->state.cut_offset)
+        return;
+    while ((log_offset)p->count > leader->state.log_end) {
+        if (p->slots[--p->count].flags & SLOT_ACKED)
+            sim_count(s, SUBJECT_RECORDS, EXCUSE_FORCED_PROMOTION, 1);
+        p->slots[p->count] = (struct ledger_slot){0};
+    }
+}
+
 static void promoted(const struct mirror_pair *pair)
 {
     struct sim *s = pair->sim;
     struct mirror_split *split = mirror_split_open(s, pair->copy->topic, pair->copy->partition);
     bool is_new = pair->state.fork_epoch != pair->copy->fork_epoch;
     pair->copy->fork_epoch = pair->state.fork_epoch;
+    if (is_new && kind_of_promotion(pair) == EXCUSE_FORCED_PROMOTION)
+        forget_uncopied(pair);
     if (is_new && !split && kind_of_promotion(pair) != EXCUSE_NONE)
         split = open_split(pair);
     if (!split)

@@ -126,6 +126,14 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .ends = "with that event",
             .row = "A trim while no controller answers",
         },
+    [EXCUSE_TWO_ENTRIES] =
+        {
+            .name = "two-entries",
+            .cause = "a lowered retention removes a trim's records before a controller has stored the trim",
+            .scope = "that partition of the trim's event; the retention's event must still have them",
+            .ends = "with that event",
+            .row = "A lowered retention removes records while a trim",
+        },
     [EXCUSE_UNDO_MEETS_LOSS] =
         {
             .name = "undo-meets-loss",
@@ -165,6 +173,14 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .scope = "the metadata, and records whose directory is gone; the others must be on their disks",
             .ends = "it ends the run",
             .row = "Formatting a majority of the controllers",
+        },
+    [EXCUSE_ONLY_EDITED_FILES] =
+        {
+            .name = "only-edited-files",
+            .cause = "every broker that is still registered has an edited file, whose retention now applies",
+            .scope = "all that follows",
+            .ends = "it ends the run",
+            .row = "Unregistering all brokers except those",
         },
     [EXCUSE_TORN_TRANSACTION] =
         {
@@ -362,6 +378,14 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .scope = "the latency of writes, once in a run",
             .ends = "after 10 seconds",
             .row = "A demoted broker has returned",
+        },
+    [EXCUSE_NOT_YET_DEMOTED] =
+        {
+            .name = "not-yet-demoted",
+            .cause = "with --slow, a node has had its first fault",
+            .scope = "the wait of a client that needs coordinators, and so several brokers in turn",
+            .ends = "30 seconds after that fault, when latency is due too",
+            .row = "A broker has just become slow",
         },
     [EXCUSE_SMALL_SHARE] =
         {

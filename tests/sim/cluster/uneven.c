@@ -2,6 +2,7 @@
 // Every other broker returns with a file that would ruin any topic which obeyed it.
 #include "tests/sim/cluster/uneven.h"
 
+#include "core/metadata/cluster_defaults.h"
 #include <stdio.h>
 
 #include "core/base/assert.h"
@@ -10,9 +11,9 @@
 #define DISK_BYTES_MIN (256ULL << 20)
 #define CROWDED_ROOM_BYTES (64 << 10) // so that some copies begin, and then meet the limit
 
-static bool keeps_its_file(const struct sim_node *n)
+static bool keeps_its_file(broker_id id)
 {
-    return n->id % 2 == 1;
+    return id % 2 == 1;
 }
 
 // Until one has run, the cluster would rightly take its defaults from the others.
@@ -20,7 +21,7 @@ static bool has_steady_broker(struct sim_cluster *c)
 {
     for (unsigned i = 0; i < sim_cluster_count(c); i++) {
         const struct sim_node *n = sim_cluster_node(c, i);
-        if (n->roles & SIM_BROKER && n->running && keeps_its_file(n))
+        if (n->roles & SIM_BROKER && n->running && keeps_its_file(n->id))
             return true;
     }
     return false;
@@ -31,7 +32,7 @@ void sim_uneven_file(const struct sim_node *n, struct config_values *values)
     if (!n->sim->plan->uneven || !(n->roles & SIM_BROKER))
         return;
     char text[200] = "log.retention.hours=168\nlog.retention.bytes=-1\nmessage.max.bytes=1048588\n";
-    if (!keeps_its_file(n) && has_steady_broker(n->sim->cluster))
+    if (!keeps_its_file(n->id) && has_steady_broker(n->sim->cluster))
         (void)snprintf(
             text, sizeof text, "log.retention.ms=%d\nlog.retention.bytes=%d\nmessage.max.bytes=%d\n%s", n->id,
             n->id, 100 + n->id,
@@ -39,6 +40,16 @@ void sim_uneven_file(const struct sim_node *n, struct config_values *values)
                                                                     : "");
     int err = config_values_add_file(values, slice_str(text), NULL);
     MUST(err == 0);
+}
+
+bool sim_uneven_edit_applies(const struct image *image)
+{
+    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b)) != NULL;)
+        if (keeps_its_file(b->id))
+            return false;
+    const struct topic_default *retention = topic_default_named(SLICE_LIT("log.retention.ms"));
+    return image_broker_count(image) > 0 &&
+           slice_equal_str(cluster_default(image, retention).key, "log.retention.ms");
 }
 
 void sim_uneven_disk(struct sim_node *n, bool has_faults)

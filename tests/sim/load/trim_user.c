@@ -43,6 +43,7 @@ struct written_partition {
     log_offset end, trimmed;
     uint32_t gone_ms[OFFSETS_MAX]; // the last look before a log start passed the offset
     log_offset gone;               // the highest log start so far
+    uint64_t lowered_ms;           // the last look at which a lowered retention kept what it removed
     int64_t last_loss;
     log_offset
         reused_below; // a loss has given such offsets to other records, and a rebuilt log may have either
@@ -168,8 +169,13 @@ static void follow_partition(struct trim_user *u, struct followed_event *f, part
         f->grown_at = image_offset(image);
         f->grown_ms = now;
     }
-    if (gone_ms != 0 && now - gone_ms > REMOVED_GRACE_MS && removal_of_partition(image, f->id, i).trims > 0)
+    bool is_trim = removal_of_partition(image, f->id, i).trims > 0;
+    if (!is_trim && removed_ranges_are_open(&ranges))
+        u->partitions[i].lowered_ms = now;
+    if (is_trim && gone_ms != 0 && now - gone_ms > REMOVED_GRACE_MS)
         p->excuse = EXCUSE_LATE_EVENT;
+    else if (is_trim && gone_ms != 0 && u->partitions[i].lowered_ms >= gone_ms)
+        p->excuse = EXCUSE_TWO_ENTRIES;
     if (has_grown || removed_ranges_are_open(&p->ranges))
         p->witnesses &= unchanged_in_sync(before, image, u->topic_id, i);
     p->witnesses &= unharmed(u, f);

@@ -11,6 +11,7 @@
 #define PACE_MS 50
 #define VALUE_BYTES 2000
 #define WRITE_RATE (VALUE_BYTES / 2 * 1000 / PACE_MS) // bytes a second
+#define SIDE_RATE 2000 // of the small topic; transactions and a group write about twice that
 #define SMALL_TOPIC 1
 #define SMALL_VALUE_BYTES 40
 #define REJOIN_MS 2000 // for a follower that is back, and lacks next to nothing
@@ -163,7 +164,8 @@ static void returning_broker(struct plan_maker *m, struct plan_event e)
     uint64_t away_ms = (uint64_t)draw(m, 45000, 60000);
     add_small_topic(m);
     m->p->keeps_leaders = true;
-    m->p->mild_ms = (uint32_t)(2 * away_ms * WRITE_RATE / (PLAN_AMPLE_RATE - WRITE_RATE));
+    uint64_t rate = WRITE_RATE + (plan_has_transactions(m->p) ? 3 * SIDE_RATE : SIDE_RATE);
+    m->p->mild_ms = (uint32_t)(2 * away_ms * rate / (PLAN_AMPLE_RATE - rate));
     m->p->latency_ms = SHARED_LINK_MS;
     add(m, e, PLAN_LINK_RATE, PLAN_AMPLE_RATE, 0);
     e.for_ms = away_ms;

@@ -123,12 +123,13 @@ struct run_service {
 };
 
 struct run_slow {
-    uint64_t struck;      // nodes that have had a fault, as bits by index
-    mono_us struck_us;    // when the last one was added, or the operator last changed a demotion
-    bool has_paused;      // a fault was over for a while
-    uint64_t relapse_ms;  // when the first late write after that was made; 0: none was
-    int64_t demanded_ms;  // of all partitions together, before the faults and the producers ended
-    uint64_t due, prompt; // writes that were made while service was due, and those of them that got it
+    uint64_t struck;         // nodes that have had a fault, as bits by index
+    mono_us struck_us;       // when the last one was added, or the operator last changed a demotion
+    bool has_paused;         // a fault was over for a while
+    uint64_t relapse_ms;     // when the first late write after that was made; 0: none was
+    int64_t demanded_ms;     // of all partitions together, before the faults and the producers ended
+    uint64_t due, prompt;    // writes that were made while service was due, and those of them that got it
+    broker_id still_demoted; // the end of whose maintenance has failed; 0 none
 };
 
 struct run_mild {
@@ -244,6 +245,7 @@ void run_service_waiting(struct run *r, const struct sim_note *n); // NOTE_WAITI
 // Whether a client that is late would be in time if its last wait at a blocked broker did not count.
 bool run_was_blocked(struct run *r, const struct sim_note *n, mono_us due);
 // slow.c: what a plan with latency_ms demands besides.
+bool run_slow_is_in_grace(struct run *r); // the cluster still has time to notice a node's first fault
 bool run_slow_is_due(struct run *r, const struct ledger_partition *p); // `p` may be NULL
 void run_slow_tick(struct run *r);                                     // after run_service_tick
 void run_slow_note(struct run *r, const struct sim_note *n);

@@ -227,7 +227,9 @@ void run_service_waiting(struct run *r, const struct sim_note *n)
         n->effort->since_us = now;
     else if (now >= since + patience && now < awaited + patience && sim_excused(&r->sim, EXCUSE_SECOND_LOG))
         n->effort->since_us = awaited;
-    else if (now >= since + patience && !run_was_blocked(r, n, later(since, n->effort->since_us) + patience))
+    else if (now >= since + patience &&
+             !run_was_blocked(r, n, later(since, n->effort->since_us) + patience) &&
+             !(needs_coordinators && run_slow_is_in_grace(r) && sim_excused(&r->sim, EXCUSE_NOT_YET_DEMOTED)))
         sim_fail(
             &r->sim, "service-is-due",
             "client %d has tried for %llu ms to %s (%s-%d), which the faults have allowed for %llu ms; the "

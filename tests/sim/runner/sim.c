@@ -16,8 +16,10 @@
 #include "core/base/assert.h"
 #include "core/metadata/image.h"
 #include "core/server/partition/log_tail.h"
+#include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/check/remote_log.h"
 #include "tests/sim/cluster/store.h"
+#include "tests/sim/cluster/uneven.h"
 #include "tests/sim/mirror.h"
 #include "tests/sim/runner/trace.h"
 
@@ -193,10 +195,15 @@ static void on_start(struct run *r, void *data, uint64_t number)
     sim_node_start(data);
 }
 
+static void end_early(struct run *r) __attribute__((noreturn));
+
 static void on_tick(struct run *r, void *data, uint64_t number)
 {
     if (r->sim.rest) // there is no operator any more
         return;
+    if (r->sim.plan->uneven && sim_uneven_edit_applies(sim_committed(&r->sim)) &&
+        sim_excused(&r->sim, EXCUSE_ONLY_EDITED_FILES))
+        end_early(r);
     run_service_tick(r);
     run_slow_tick(r);
     run_mild_tick(r);
@@ -503,10 +510,8 @@ static void finish(struct run *r)
         r->report->done = true;
 }
 
-void run_end_as_reported(struct run *r, const char *checker, const char *reason)
+static void end_early(struct run *r)
 {
-    run_loss_check_records(r);
-    sim_trace(&r->sim, "LOSS", "reported %u times; %s: %s", r->reports, checker, reason);
     if (r->report) {
         put_result(r);
         compare_ends(r);
@@ -515,6 +520,13 @@ void run_end_as_reported(struct run *r, const char *checker, const char *reason)
     if (r->sim.trace)
         (void)fflush(r->sim.trace);
     _exit(0);
+}
+
+void run_end_as_reported(struct run *r, const char *checker, const char *reason)
+{
+    run_loss_check_records(r);
+    sim_trace(&r->sim, "LOSS", "reported %u times; %s: %s", r->reports, checker, reason);
+    end_early(r);
 }
 
 void run_plan(const struct plan *p, FILE *trace, struct run_report *report)

@@ -48,6 +48,11 @@ static mono_us wait_for_mute_node_us(const struct run *r)
     return longest;
 }
 
+bool run_slow_is_in_grace(struct run *r)
+{
+    return r->slow.struck && world_now(r->sim.world) < r->slow.struck_us + GRACE_US;
+}
+
 bool run_slow_is_due(struct run *r, const struct ledger_partition *p)
 {
     mono_us now = world_now(r->sim.world);
@@ -89,6 +94,7 @@ void run_slow_note(struct run *r, const struct sim_note *n)
         r->slow.struck_us = world_now(r->sim.world);
         // A faulty broker whose demotion is ended relapses once it has caught up with a partition.
         r->slow.has_paused |= n->admin->remove && (r->service.faulty >> (n->admin->broker - 1) & 1);
+        r->slow.still_demoted = n->admin->remove && n->error != 0 ? n->admin->broker : 0;
     }
     if (n->kind == NOTE_WRITE_MADE) {
         *n->is_due =
@@ -193,6 +199,8 @@ void run_slow_tick(struct run *r)
     // The lasting faults end just before the recovery begins.
     if (!r->sim.plan->latency_ms || run_now_ms(r) >= r->sim.plan->faults_ms || sim_ledger_count(l) == 0)
         return;
+    if (r->slow.still_demoted) // the operator has seen the command fail
+        sim_load_demote(r->sim.load, r->slow.still_demoted, true);
     note_faulty(r, r->service.faulty);
     r->slow.has_paused |= r->slow.struck && !r->service.faulty && !r->sim.plan->mild_ms;
     bool is_due = true;

@@ -227,13 +227,22 @@ static void note_possible_losses(struct run *r, const struct sim_node *n)
     }
 }
 
-// Partitions may be given to a broker until the controller learns of its death.
-static void note_too_new(struct run *r, const struct sim_node *n)
+static bool died_too_soon(struct run *r, const struct sim_node *n, const struct ledger_partition *p)
 {
     uint64_t died_ms = run_node_of(r, n)->died_ms;
+    return died_ms > 0 && died_ms < p->made_ms + FIRST_PROMISE_MS;
+}
+
+// Partitions may be given to a broker until the controller learns of its death. If it is to lead them, the
+// followers get no answer, and so no durability flag either.
+static void note_too_new(struct run *r, const struct sim_node *n)
+{
     for (struct image_walk w = {0}; image_walk_next(sim_committed(&r->sim), IMAGE_SET_REPLICA, n->id, &w);) {
         struct ledger_partition *p = sim_ledger_add(sim_checks_ledger(r->sim.checks), w.topic, w.index);
-        p->was_too_new |= died_ms > 0 && died_ms < p->made_ms + FIRST_PROMISE_MS;
+        const struct sim_node *leader =
+            w.partition->leader >= 0 ? sim_broker(&r->sim, w.partition->leader) : NULL;
+        p->was_too_new |=
+            died_too_soon(r, n, p) || (leader && !leader->running && died_too_soon(r, leader, p));
     }
 }
 
