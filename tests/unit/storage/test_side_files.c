@@ -439,7 +439,7 @@ static void a_rebuild_that_was_never_stored_is_done_again(void **state)
     world_fini(&w);
 }
 
-static void transaction_indexes_that_vanish_under_a_running_log_are_rebuilt(void **state)
+static void vanished_transaction_indexes_are_rebuilt_and_outlive_a_power_failure(void **state)
 {
     struct world w;
     struct strbuf expected;
@@ -448,17 +448,7 @@ static void transaction_indexes_that_vanish_under_a_running_log_are_rebuilt(void
     describe(w.log, &expected);
     remove_matching(&w, ".txnindex");
     expect_described(&w, &expected, "running");
-    strbuf_fini(&expected);
-    world_fini(&w);
-}
 
-static void a_rebuilt_transaction_index_outlives_a_power_failure_that_takes_the_checksums(void **state)
-{
-    struct world w;
-    struct strbuf expected;
-    world_init(&w, false);
-    fill(&w, 13);
-    describe(w.log, &expected);
     stop(&w, true);
     remove_matching(&w, ".txnindex");
     start(&w);
@@ -978,8 +968,7 @@ TEST_GROUP("side_files")
         cmocka_unit_test(damaged_epochs_are_rebuilt_without_their_checksum),
         cmocka_unit_test(all_indexes_or_all_side_files_may_be_removed),
         cmocka_unit_test(a_rebuild_that_was_never_stored_is_done_again),
-        cmocka_unit_test(transaction_indexes_that_vanish_under_a_running_log_are_rebuilt),
-        cmocka_unit_test(a_rebuilt_transaction_index_outlives_a_power_failure_that_takes_the_checksums),
+        cmocka_unit_test(vanished_transaction_indexes_are_rebuilt_and_outlive_a_power_failure),
         cmocka_unit_test(a_trim_outlives_the_checkpoint_of_the_log_starts),
         cmocka_unit_test(no_flipped_bit_raises_the_log_start),
         cmocka_unit_test(a_batch_that_was_truncated_does_not_return_with_an_old_copy_of_its_segment),
