@@ -374,7 +374,7 @@ static void told(struct sim_ledger *l, const struct sim_note *n)
         bool named = sim_ledger_is_named(p, n->text);
         if (named && strstr(n->text, "log is missing"))
             replica_set_report_missing(&p->replicas, n->node->id);
-        if (named && strstr(n->text, "copying the log again"))
+        if (named && (strstr(n->text, "copying the log again") || strstr(n->text, "must be copied again")))
             p->starting_over |= 1U << n->node->id;
         if (!may_hold(l, p, n->node))
             continue;
