@@ -183,6 +183,11 @@ bool best_log__continues(const struct log_tally *t, const struct log_answer *a, 
     if (best_log__is_lost(t->b, a->broker) || best_log__is_foreign(t->b, a->broker) ||
         best_log__compare(t, a, b) <= 0)
         return false;
+    // A log that a trim has emptied has no epoch to show, but the ISR and the ELR are on one branch.
+    bool is_eligible =
+        partition_in_isr(t->b->p, a->broker) || broker_list_has(PARTITION_LIST(t->b->p, elr), a->broker);
+    if (a->epochs_count == 0 && a->high_watermark > b->end && is_eligible)
+        return true;
     leader_epoch last = log_answer_last_epoch(b);
     if (log_answer_last_epoch(a) < last)
         return false;
