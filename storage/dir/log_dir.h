@@ -91,8 +91,8 @@ int log_dir_checkpoint(struct log_dir *d, struct errmsg *msg);
 // Like log_dir_checkpoint, but it also waits for the write of another thread. Slow.
 int log_dir_checkpoint_now(struct log_dir *d, struct errmsg *msg);
 int log_dir_checkpoint_hw(struct log_dir *d, struct errmsg *msg); // only the high watermarks (every 5 s)
-// Writes all checkpoints after a log was emptied, or a start would report a loss or use the former start.
-int log_dir_checkpoint_emptied(struct log_dir *d, struct errmsg *msg);
+// Writes all checkpoints after a log was cut, or a start would report a loss or use the former start.
+int log_dir_checkpoint_after_cut(struct log_dir *d, struct errmsg *msg);
 // syncfs: for many dirty logs at once. Slow.
 // ERR_UNSUPPORTED: it proves nothing on this file system, so sync each log.
 int log_dir_sync_all(struct log_dir *d, struct errmsg *msg);

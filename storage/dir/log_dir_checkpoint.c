@@ -320,7 +320,7 @@ int log_dir_checkpoint_hw(struct log_dir *d, struct errmsg *msg)
     return atomic_load(&d->touched_hw) ? write_checkpoints(d, true, false, &sums, msg) : 0;
 }
 
-int log_dir_checkpoint_emptied(struct log_dir *d, struct errmsg *msg)
+int log_dir_checkpoint_after_cut(struct log_dir *d, struct errmsg *msg)
 {
     int rc = log_dir_checkpoint_hw(d, msg);
     return rc ? rc : log_dir_checkpoint_now(d, msg);

@@ -32,13 +32,12 @@ static int cut_log(struct partition_log *log, struct partition_cut *cut, struct 
     return err == 0 && cut->anchor != NULL ? plog_restart(log, cut->anchor, cut->cutoff.now, why) : err;
 }
 
-// The checkpoints that a cut has outdated. A start would report a log that ends below its checkpoint as lost,
-// and let an empty log go on at the checkpoint's log start.
-static enum cut_checkpoint checkpoint_after(const struct partition_cut *cut, log_offset end, bool is_empty)
+// A start would report a log that ends below its stored high watermark or recovery point as lost, and let an
+// empty log go on at the stored log start.
+static bool outdates_checkpoints(const struct partition_cut *cut, log_offset end, bool is_empty)
 {
-    if ((is_empty && end < cut->old_end) || (cut->saves_cutoff && cut->cutoff.reason == ASIDE_COMMITTED))
-        return CUT_CHECKPOINT_ALL;
-    return end < cut->old_high_watermark ? CUT_CHECKPOINT_HIGH_WATERMARK : CUT_CHECKPOINT_NONE;
+    return end < cut->old_high_watermark || (is_empty && end < cut->old_end) ||
+           (cut->saves_cutoff && cut->cutoff.reason == ASIDE_COMMITTED);
 }
 
 static void follow_log(struct partition *p, struct partition_cut *cut, struct wake_list *wl)
@@ -66,7 +65,7 @@ static void follow_log(struct partition *p, struct partition_cut *cut, struct wa
     }
     partition_note_damage_locked(p);
     partition_high_watermark_moved_locked(p, 0, wl);
-    cut->checkpoint = checkpoint_after(cut, end, is_empty);
+    cut->needs_checkpoint = outdates_checkpoints(cut, end, is_empty);
     cut->dir = plog_dir(p->log);
 }
 
@@ -114,8 +113,6 @@ int partition_cut_locked(struct partition *p, struct partition_cut *cut, struct 
 
 void partition_cut_checkpoint(const struct partition_cut *cut)
 {
-    if (cut->checkpoint == CUT_CHECKPOINT_ALL)
-        (void)log_dir_checkpoint_emptied(cut->dir, NULL); // a failure takes the directory offline
-    else if (cut->checkpoint == CUT_CHECKPOINT_HIGH_WATERMARK)
-        (void)log_dir_checkpoint_hw(cut->dir, NULL);
+    if (cut->needs_checkpoint)
+        (void)log_dir_checkpoint_after_cut(cut->dir, NULL); // a failure takes the directory offline
 }

@@ -14,12 +14,6 @@
 
 struct plog_anchor;
 
-enum cut_checkpoint {
-    CUT_CHECKPOINT_NONE,
-    CUT_CHECKPOINT_HIGH_WATERMARK, // the log ends below its former high watermark
-    CUT_CHECKPOINT_ALL,            // the log was emptied, or has lost committed records
-};
-
 struct partition_cut {
     struct plog_cutoff cutoff;        // `now`, `offset` and `restart`; with `saves_cutoff` all inputs
     bool saves_cutoff;                // the removed records go into cutoff files
@@ -29,7 +23,7 @@ struct partition_cut {
 
     bool was_tried;                                    // out: step 3 was reached, so the log may have changed
     log_offset old_start, old_high_watermark, old_end; // out: of the partition just before step 3
-    enum cut_checkpoint checkpoint;                    // out: for step 4
+    bool needs_checkpoint;                             // out: for step 4
     struct log_dir *dir;                               // out: for step 4
 };
 

@@ -97,7 +97,7 @@ static void report_resync(struct partition *p, const struct follower_action *a, 
                           log_offset former_end)
 {
     partition_report_loss_locked(p, log_loss_shortened(former_end));
-    cut->checkpoint = CUT_CHECKPOINT_NONE;
+    cut->needs_checkpoint = false;
     if (p->env != NULL)
         log_warn(p->env->log, "replica", "copying the log again from the leader's log start",
                  "log=%s-%d old_start=%lld old_end=%lld new_start=%lld reason=%s", plog_topic(p->log),
