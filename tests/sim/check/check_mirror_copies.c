@@ -261,6 +261,35 @@ static bool was_written_again(const struct ledger_partition *p, log_offset offse
     return loss != NULL;
 }
 
+// The fork that the new source has stored can be that of an earlier leader, which had copied less. Returns
+// where the present leader's copied batches end in that case, and otherwise the cut.
+static log_offset find_later_fork(const struct mirror_pair *p, struct leader_files *files)
+{
+    log_offset fork = p->state.cut_offset;
+    struct mirror_pair source;
+    if (!p->source->was_leaderless ||
+        !mirror_pair_named(p->sim->peer, p->source->topic, p->source->partition, &source) ||
+        source.state.fork_offset != fork)
+        return fork;
+    struct slice batch = whole_batch_at(files, fork);
+    while (!slice_is_null(batch) && batch_leader_epoch(batch.data) < source.state.fork_epoch)
+        batch = whole_batch_at(files, ++fork);
+    return fork;
+}
+
+// The batches up to the later fork are cut off here, and then copied back.
+static bool excuse_outdated_fork(const struct mirror_pair *p, struct leader_files *files)
+{
+    log_offset fork = find_later_fork(p, files);
+    struct mirror_split *split = p->sim->mirror->splits;
+    while (split && !mirror_split_is_of(split, p->copy->topic, p->copy->partition))
+        split = split->next;
+    if (!split || fork == p->state.cut_offset)
+        return false;
+    split->forks[p->sim->peer->site] = fork;
+    return sim_excused(p->sim, EXCUSE_OUTDATED_FORK);
+}
+
 static void check_cut(const struct mirror_pair *p)
 {
     struct leader_files old, new;
@@ -281,7 +310,7 @@ static void check_cut(const struct mirror_pair *p)
         if (at < cut)
             sim_fail(p->sim, EXACT, "%s-%d is cut at %lld, but the sites differ at %lld", p->copy->topic,
                      p->copy->partition, (long long)cut, (long long)at);
-        if (!was_written_again(p->copy, at))
+        if (!was_written_again(p->copy, at) && !excuse_outdated_fork(p, &new))
             sim_fail(p->sim, EXACT, "%s-%d is cut at %lld, but both sites have that batch", p->copy->topic,
                      p->copy->partition, (long long)cut);
     }

@@ -293,6 +293,14 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .row = "The disks that hold a tail",
             .is_loss = true,
         },
+    [EXCUSE_OUTDATED_FORK] =
+        {
+            .name = "outdated-fork",
+            .cause = "a failback begins before a newly elected leader has reported that it had copied more",
+            .scope = "a cut at the stored fork, below batches that only the new leader had copied",
+            .ends = "when that leader has reported its fork",
+            .row = "A failback begins just after",
+        },
     [EXCUSE_RETRY_ACROSS_SWITCH] =
         {
             .name = "retry-across-switch",
