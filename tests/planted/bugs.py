@@ -353,7 +353,7 @@ BUGS = [
     Bug('stalls-cost-the-isrs', 'core/controller/demotion/demotions.c', '< limit) return DEMOTION_REJOINED;', '< limit - 100) return DEMOTION_REJOINED;',
         SLOW.format(9120001001)),
     Bug('small-topics-wait-for-a-backlog', 'core/server/replication/fetcher_catch_up.c', 'bytes > 0 && rank_of(e) > first', 'bytes > 0 && rank_of(e) <= first',
-        SLOW.format(44)),
+        SLOW.format(14)),
     Bug('timed-out-fetch-grows', 'core/server/replication/fetcher.c', 'err == ERR_TIMEOUT && was_ready', 'false',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/fetch-too-large-for-its-link.plan'),
     Bug('ended-demotion-awaits-the-backlog', 'core/replica/partition_state.c', 's->others[i].kept_up &= s->others[i].log_end >= mark;', '',
