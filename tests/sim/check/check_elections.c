@@ -154,6 +154,8 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
         v = (struct election_verdict){DAMAGE_NONE, NULL, false};
     }
     p->starting_over &= ~(p->replicas.isr & ~old_isr);
+    p->isr_shrank_offline =
+        now->leader < 0 && (p->isr_shrank_offline || (!was_led && (old_isr & ~p->replicas.isr)));
     sim_trace(e->sim, "partition", "%s-%d leader %d epoch %d/%d isr %#x elr %#x of %u%s", p->topic, index,
               now->leader, now->epoch, now->partition_epoch, p->replicas.isr, p->replicas.elr,
               now->replicas_count, v.loss ? ", may lose records" : "");

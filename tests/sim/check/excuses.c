@@ -430,7 +430,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
     [EXCUSE_ELR_OFF] =
         {
             .name = "elr-off",
-            .cause = "the cluster has no ELR, and every member of an ISR is away",
+            .cause = "the cluster has no ELR, and every member of the last leader's ISR is away",
             .scope = "that this partition has no leader",
             .ends = "when one of them returns",
             .row = "In a cluster without eligible leader replicas, all brokers",

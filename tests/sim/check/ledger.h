@@ -115,8 +115,9 @@ struct ledger_partition {
         possible_loss_at; // end of the metadata log when a broker last could not prove its logs; 0: confirmed
     bool was_too_new;     // a broker died before it could have made a promise for it
     uint32_t
-        starting_over;   // followers, as bits by id, that copy their log again and have not rejoined the ISR
-    bool was_leaderless; // it has had to wait for a replica, or to take a damaged one
+        starting_over; // followers, as bits by id, that copy their log again and have not rejoined the ISR
+    bool isr_shrank_offline; // its ISR has lost a member since it last had a leader
+    bool was_leaderless;     // it has had to wait for a replica, or to take a damaged one
 
     log_offset final_start, final_end; // what the reader of the end saw; -1: nothing
     unsigned unclean_asks;             // requests for an unclean election that are under way

@@ -49,7 +49,7 @@ static bool is_excused(struct run *r, const struct ledger_partition *p, const st
         !are_away(r, partition_elr(ip), ip->elr_count))
         return false;
     if (!r->sim.plan->elr)
-        return sim_excused(&r->sim, EXCUSE_ELR_OFF);
+        return !p->isr_shrank_offline && sim_excused(&r->sim, EXCUSE_ELR_OFF);
     return strstr(r->recopied_logs, name) && sim_excused(&r->sim, EXCUSE_TRIM_TAKEN_BACK);
 }
 
