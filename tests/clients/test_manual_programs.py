@@ -13,6 +13,7 @@ import kafka
 import kraft
 
 PAGE = Path(kraft.TOP, 'docs/develop/clients.md')
+COMPATIBILITY = Path(kraft.TOP, 'docs/reference/compatibility.md')
 INSTALLED = Path(kraft.BUILD, 'client-libraries')
 POM = '''<project><modelVersion>4.0.0</modelVersion><groupId>kraft</groupId><artifactId>billing</artifactId><version>1</version>
 <dependencies><dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-clients</artifactId><version>%s</version>
@@ -62,7 +63,7 @@ OLDEST = [(python_command, '2.0.2'), (java_command, '0.11.0.3'), (go_command, '1
     (python_command, None), pytest.param(java_command, None, marks=pytest.mark.slow),
     *(pytest.param(*case, marks=pytest.mark.extended) for case in [(go_command, None), *OLDEST])])
 def test_each_order_gets_one_invoice(cluster, tmp_path, prepare, version):
-    assert not version or version in PAGE.read_text()
+    assert not version or version in COMPATIBILITY.read_text()
     command = prepare(tmp_path, version)
     node = cluster.single(extra={**consumers.SETTINGS, 'transaction.state.log.num.partitions': 3})
     kraft.admin(node.address, 'topics', 'create', 'orders', 'invoices', '-p', '3')
