@@ -98,20 +98,23 @@ static void work_retention_for_space(struct replica_manager *m)
     replica_manager_each(m, retain_if_full, m);
 }
 
+// By a clock that has jumped days ahead, every producer would look silent, and its retry would be stored
+// again. So the time is that of the other nodes. A broker that has just started knows none of them, and waits
+// as the retention of a replicated partition does.
 static void expire_producers(void *data, struct partition *p)
 {
+    struct replica_manager *m = data;
     mutex_lock(&p->lock);
-    if (p->log != NULL && !p->deleted) {
-        (void)plog_expire_producers(p->log, *(const time_ms *)data);
+    if (p->log != NULL && !p->deleted && plog_is_loaded(p->log) &&
+        replica_retention_time(m, true, p->rules->log->producer_expiration_ms) != RETENTION_TIME_NONE) {
+        (void)plog_expire_producers(p->log, node_wall(m->env->node) - replica_retention_clock_lead_ms(m));
     }
     mutex_unlock(&p->lock);
 }
 
-// By a clock that has jumped days ahead, every producer would look silent.
 static void work_producers(struct replica_manager *m)
 {
-    time_ms now = node_wall(m->env->node) - replica_retention_clock_lead_ms(m);
-    replica_manager_each(m, expire_producers, &now);
+    replica_manager_each(m, expire_producers, m);
 }
 
 static bool remote_cache_due(struct replica_manager *m)
