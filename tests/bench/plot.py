@@ -7,7 +7,7 @@ import re
 from pathlib import Path
 
 DOCS = Path(__file__).resolve().parents[2] / 'docs'
-LEFT, DECADE, ROW, TOP = 400, 280, 22, 56  # pixels
+LEFT, DECADE, ROW, TOP = 330, 220, 22, 56  # pixels
 
 
 def write_svg(name, height, title, elements):
@@ -21,7 +21,7 @@ def write_svg(name, height, title, elements):
 def draw_factors(page):
     rows = re.findall(r'^\| ([^|]+) \|.*\| ([\d.]+)× \|$', page, re.M)
     bottom, svg = TOP + ROW * len(rows), []
-    for factor in 1, 2, 5, 10, 20:
+    for factor in 1, 2, 5, 10, 20, 50, 100:
         x = LEFT + round(DECADE * math.log10(factor))
         svg += [f'<path d="M{x} {TOP - 4}V{bottom}" stroke="#ccc"/>', f'<text x="{x}" y="{TOP - 10}" text-anchor="middle">{factor}×</text>']
     for i, (label, factor) in enumerate(rows):
