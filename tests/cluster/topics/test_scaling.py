@@ -112,7 +112,9 @@ def move_with_kills(brokers, command):
 
 @pytest.mark.parametrize('move', [move_undisturbed, pytest.param(move_with_kills, marks=pytest.mark.slow)])
 def test_three_brokers_become_four_and_three_again_under_load(cluster, move):
-    brokers = replicated.start(cluster, controllers=3)
+    # A load report would show the filling as traffic, by which a plan passes leaders on. So the only reports come before it.
+    brokers = replicated.start(cluster, controllers=3, extra={'kraft.autopilot.interval.ms': 600_000})
+    kraft.wait_for('load reports', lambda: sum(row['capacity'] > 0 for row in ask(brokers, 'autopilot status')['brokers']) == 3, 20, 0.1)
     create_filled(brokers, [[11, 12, 13], [12, 13, 11], [13, 11, 12]] * 4, {'min.insync.replicas': 2})
     with Load(brokers) as load:
         load.wait_for_more()
