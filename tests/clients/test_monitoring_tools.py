@@ -131,7 +131,7 @@ def test_one_alert_names_a_slow_broker_and_none_fires_for_maintenance(tmp_path):
              'exp_alerts': [{'exp_labels': {'broker': '3', 'kafka_cluster': 'c', 'severity': 'warning'}, 'exp_annotations': annotations}]}
     unknown = json.loads(json.dumps(named).replace('88 s', 'an unknown time'))
     tests = [run('maintenance', []), run('maintenance', ['KraftUnderReplicated']),
-             run('network', ['KraftBrokerDemoted'], seconds='NaN', alert_rule_test=[unknown]),
+             run('network', ['KraftBrokerDemoted', 'KraftUnderReplicated'], seconds='NaN', alert_rule_test=[unknown]),
              run('network', ['KraftBrokerDemoted', 'KraftUnderReplicated'], alert_rule_test=[named])]
     (tmp_path / 'tests.yml').write_text(json.dumps({'rule_files': [str(FILES / 'alerts.yml')], 'tests': tests}))
     subprocess.run(['promtool', 'test', 'rules', tmp_path / 'tests.yml'], check=True)
