@@ -112,10 +112,11 @@ def move_with_kills(brokers, command):
 
 @pytest.mark.parametrize('move', [move_undisturbed, pytest.param(move_with_kills, marks=pytest.mark.slow)])
 def test_three_brokers_become_four_and_three_again_under_load(cluster, move):
-    # A load report would show the filling as traffic, by which a plan passes leaders on. So the only reports come before it.
-    brokers = replicated.start(cluster, controllers=3, extra={'kraft.autopilot.interval.ms': 600_000})
-    kraft.wait_for('load reports', lambda: sum(row['capacity'] > 0 for row in ask(brokers, 'autopilot status')['brokers']) == 3, 20, 0.1)
+    brokers = replicated.start(cluster, controllers=3, extra={'kraft.autopilot.interval.ms': 100})
     create_filled(brokers, [[11, 12, 13], [12, 13, 11], [13, 11, 12]] * 4, {'min.insync.replicas': 2})
+    # While the load reports show the filling as traffic, a plan also passes leaders on from busy brokers.
+    kraft.wait_for('three quiet brokers', lambda: sum(row['bytes'] >= 36_000_000 and row['traffic'] < 1000
+                                                      for row in ask(brokers, 'autopilot status')['brokers']) == 3, 60, 0.1)
     with Load(brokers) as load:
         load.wait_for_more()
         add_broker(cluster, brokers)
