@@ -320,5 +320,9 @@ def test_conversations_recorded_from_kafka(cluster, initials, tmp_path):
                  if not os.path.basename(name).startswith(('prepared-', 'init-while-open-old-epoch'))]
     late_commit = (txn_wire.INVALID_STATE, txn_wire.FENCED)
     scenarios = recorded.with_errors(scenarios, tmp_path, {('timeout', 7): late_commit, ('end-abort-repeated', 9): late_commit})
+    for path in scenarios:
+        # It expects a record to be newer than the marker before it, and a fast machine writes both in one millisecond.
+        if path.name == 'read-list-offsets.jsonl':
+            path.write_text(path.read_text().replace('"api":"DescribeTransactions"', '"times":200,"api":"DescribeTransactions"', 1))
     subprocess.run([sys.executable, f'{RECORDED}/play.py', '--bootstrap', node.address, *scenarios], check=True)
     node.stop()

@@ -141,6 +141,8 @@ def test_healing_outlives_the_active_controller_and_keeps_to_its_throttle(cluste
     brokers = replicated.start(cluster, brokers=5, controllers=3, extra={
         **QUICK, 'kraft.autopilot.interval.ms': 1000, 'kraft.autopilot.throttled.rate': rate})
     create_events(brokers, 10, 3, 2 * FILLED_BYTES)
+    # The autopilot adds the write rate to its throttle, and the reports still show that of the filling.
+    wait_status(brokers, 'quiet brokers', lambda s: sum(row['bytes'] >= 12 * FILLED_BYTES and row['traffic'] < rate // 10 for row in s['brokers']) == 5)
     with Load(brokers) as load:
         killed = time.monotonic()
         brokers[15].kill()
@@ -306,7 +308,8 @@ def test_a_small_disk_refuses_no_write_and_full_disks_move_nothing(cluster):
         for partition in range(32):
             assert brokers.produce('events', batch, partition) == written[partition]
             written[partition] += 1
-        wait_status(brokers, 'relief', lambda s: column(s, 'disk_percent')[14] < 80 and not s['doing'])
+        # The disk itself is asked, because a fast machine writes several rounds between two reports.
+        wait_status(brokers, 'relief', lambda s: shutil.disk_usage(disks[14]).used < 0.8 * (100 << 20) and not s['doing'])
     assert any('relieve disks' in event['message'] for event in ask(brokers)['history'])
     run(brokers, 'autopilot pause')
     before = wait_status(brokers, 'rest', lambda s: not s['doing']) and placement(brokers)
