@@ -164,6 +164,9 @@ def test_streams_outlives_a_frozen_transaction_coordinator(cluster, start, tmp_p
     brokers = replicated.start(cluster, extra={**SETTINGS, 'min.insync.replicas': 2, 'transaction.state.log.num.partitions': 1})
     for topic in ('lines', 'counts'):
         brokers.create_topic(topic, [[11, 12, 13]])
+    # If the frozen broker led the changelog, Streams would fail for minutes to get its end offset, which the new leader tells other clients.
+    brokers.create_topic('words-KSTREAM-AGGREGATE-STATE-STORE-0000000003-changelog', [[11, 12, 13]], {'cleanup.policy': 'compact'})
+    brokers.create_topic('__transaction_state', [[12, 13, 11]], {'cleanup.policy': 'compact'})
     start(f'{SOURCES}/WordCount.java', {'application.id': 'words', 'bootstrap.servers': brokers.bootstrap, 'processing.guarantee': 'exactly_once_v2',
                                         'replication.factor': 3, 'state.dir': tmp_path, 'commit.interval.ms': 5000, 'transaction.timeout.ms': 10000,
                                         'producer.request.timeout.ms': 30000, 'statestore.cache.max.bytes': 0,
