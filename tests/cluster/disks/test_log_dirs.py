@@ -26,12 +26,13 @@ BROKER, RATE = 4, 'replica.alter.log.dirs.io.max.bytes.per.second'
 class Disks:
     """Broker 1 with the log directories `a` and `b`."""
 
-    def __init__(self, cluster, log_dirs=None):
+    def __init__(self, cluster, log_dirs=None, extra=None):
         self.a, self.b = (os.path.join(cluster.root, name) for name in 'ab')
         self.node = cluster.single(extra={**replicated.SETTINGS, 'log.dirs': log_dirs or f'{self.a},{self.b}',
                                           'log.segment.delete.delay.ms': 0, 'kraft.undo.ms': 0,
                                           'metadata.log.dir': os.path.join(cluster.root, 'metadata'),
-                                          'replica.high.watermark.checkpoint.interval.ms': 50, 'broker.session.timeout.ms': 60000})
+                                          'replica.high.watermark.checkpoint.interval.ms': 50, 'broker.session.timeout.ms': 60000,
+                                          **(extra or {})})
         self.brokers = replicated.Brokers([self.node])
 
     def add_broker(self, cluster):
@@ -263,7 +264,8 @@ def test_a_log_directory_that_was_used_only_for_the_metadata_in_between_holds_no
     assert 'copied in' not in node.log_tail(1000)
 
 
-def test_a_truncation_during_a_move_reaches_the_copy(cluster, disks):
+def test_a_truncation_during_a_move_reaches_the_copy(cluster):
+    disks = Disks(cluster, extra={'kraft.failover.silence.ms': 0})  # a leader does not hand over to a follower that it has found silent
     brokers = disks.add_broker(cluster)
     assert disks.configure(RATE, 1000) == wire.NONE
     brokers.create_topic('t', [[2, 1]])
