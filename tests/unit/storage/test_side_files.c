@@ -632,6 +632,26 @@ static void without_their_file_the_batches_of_several_small_segments_are_recogni
     }
 }
 
+static void the_batches_are_recognized_if_a_full_disk_has_left_their_file_outdated(void **state)
+{
+    for (int run = 0; run < 2 * 5; run++) {
+        struct world w;
+        world_init(&w, false);
+        for (int i = 0; i < 6; i++) {
+            write_as(&w, IDEMPOTENT);
+            roll(&w);
+            if (i == run / 2) {
+                vfs_faulty_fail_path(w.store.disk, "producer-batches");
+                vfs_faulty_fail(w.store.disk, VFS_CALL_WRITE, 1, ERR_NOSPACE, true, false);
+            }
+        }
+        stop(&w, run % 2);
+        start(&w);
+        assert_int_equal(recognized_retries(&w), PRODUCER_BATCHES);
+        world_fini(&w);
+    }
+}
+
 // ---- silent producers -------------------------------------------------------------------------------------
 static void restart_after(struct world *w, int64_t ms, bool clean)
 {
@@ -978,6 +998,7 @@ TEST_GROUP("side_files")
         cmocka_unit_test(restarts_do_not_prolong_the_life_of_a_silent_producer),
         cmocka_unit_test(without_their_file_the_batches_of_two_segments_are_recognized),
         cmocka_unit_test(without_their_file_the_batches_of_several_small_segments_are_recognized),
+        cmocka_unit_test(the_batches_are_recognized_if_a_full_disk_has_left_their_file_outdated),
         cmocka_unit_test(recovery_reopens_no_transaction_whose_marker_is_gone),
         cmocka_unit_test(an_uncompacted_copy_of_a_segment_exposes_no_aborted_record),
         cmocka_unit_test(a_power_failure_after_a_pass_shows_no_damage),
