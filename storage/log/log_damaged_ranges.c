@@ -114,6 +114,7 @@ bool plog__damaged_range_add(struct partition_log *log, struct segment *s, struc
     s->damaged_ranges[at] = range;
     s->damaged_ranges_count++;
     s->patch = NULL;
+    log->loaded->has_new_damage = true;
     log->loaded->compaction_canceled = true;
     plog__hints_clear(log);
     plog__damage_changed(log);

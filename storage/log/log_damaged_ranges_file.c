@@ -189,6 +189,23 @@ static void drop_unnamed_ranges(struct slice text, struct partition_log *log, st
     }
 }
 
+static bool covers(struct slice text, const struct damaged_range *found)
+{
+    for (struct damaged_range range; read_line(&text, &range);)
+        if (range.from <= found->from && range.to >= found->to)
+            return true;
+    return false;
+}
+
+static bool covers_all(struct slice text, const struct log_loaded *l)
+{
+    for (unsigned i = 0; i < l->count; i++)
+        for (unsigned k = 0; k < l->segments[i]->damaged_ranges_count; k++)
+            if (!covers(text, &l->segments[i]->damaged_ranges[k]))
+                return false;
+    return true;
+}
+
 static int find_stored(struct partition_log *log, struct errmsg *msg)
 {
     char *data = NULL;
@@ -208,6 +225,7 @@ static int find_stored(struct partition_log *log, struct errmsg *msg)
         drop_unnamed_ranges(slice_of(data, len), log, log->loaded->segments[i]);
     }
     restore_undecided(slice_of(data, len), log);
+    log->loaded->has_new_damage = !covers_all(slice_of(data, len), log->loaded);
     mem_free(data);
     return rc;
 }

@@ -98,6 +98,7 @@ struct log_loaded {
     log_offset epoch_limit_told;  // the leader's, for the next append; 0 none
     struct damaged_range patched; // stays stored until the side files have its batches
     struct damaged_range stored;  // the last stored damaged range, as the load has read it
+    bool has_new_damage;          // beyond the damaged ranges that were stored before the load
     bool damage_unstored;         // the last attempt to store the damaged ranges has failed
     atomic_uint marks_changed;    // removals and unsynced limits, which change how a start loads the log
     unsigned marks_synced;        // marks that are synced

@@ -28,7 +28,7 @@ static const struct rule {
     {LOG_COPIED, KILL | STOP, FOUND_BYTES | FOUND_BELOW_START | FOUND_BELOW_END, FOUND_CUT | FOUND_FEWER},
     {LOG_COPIED, ANY, FOUND_LISTED | FOUND_BELOW_START | FOUND_BELOW_RECOVERY, FOUND_CUT | FOUND_FEWER},
     {LOG_SHORT, ANY, FOUND_BELOW_END, 0},
-    {LOG_DAMAGED, ANY, FOUND_DAMAGED_RANGES, 0},
+    {LOG_DAMAGED, ANY, FOUND_NEW_DAMAGE, 0},
     {LOG_DAMAGED, KILL, FOUND_OTHER_EPOCH, 0},
     {LOG_TORN, ANY, FOUND_CUT, 0},
 };
@@ -106,6 +106,14 @@ static bool has_other_epoch(const struct partition_log *log, const struct log_ex
     return epoch_cache_at(&log->loaded->epochs, e->end - 1) != e->last_epoch;
 }
 
+// Damage may wait long for its repair, and for ever without a second replica. If it counted at each start,
+// every kill would put all logs of the disk in doubt. So only damage that the last process did not know
+// counts.
+static bool has_new_damage(const struct partition_log *log)
+{
+    return plog_is_damaged(log) && (!log->loaded || log->loaded->has_new_damage);
+}
+
 enum log_verdict plog__verdict(struct partition_log *log, const struct log_expected *e, unsigned found)
 {
     log_offset end = plog_end_offset(log);
@@ -115,7 +123,7 @@ enum log_verdict plog__verdict(struct partition_log *log, const struct log_expec
         found |= FOUND_LATER_EPOCH;
     found |= when(end < plog__load(&log->recovery_on_disk), FOUND_BELOW_RECOVERY) |
              when(end < e->end, FOUND_BELOW_END) | when(has_other_epoch(log, e, end), FOUND_OTHER_EPOCH) |
-             when(plog_is_damaged(log), FOUND_DAMAGED_RANGES);
+             when(has_new_damage(log), FOUND_NEW_DAMAGE);
     return log_verdict_of(e->certainty, found);
 }
 

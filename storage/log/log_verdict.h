@@ -45,7 +45,7 @@ enum log_finding {
     FOUND_BELOW_END = 1 << 13,      // or below the expected end
     FOUND_LATER_EPOCH = 1 << 14,    // without a list: epoch file and last batch exceed the expected epoch
     FOUND_OTHER_EPOCH = 1 << 15,    // the batch at the expected end is not known to have the expected epoch
-    FOUND_DAMAGED_RANGES = 1 << 16, // damaged ranges (log_damage.h)
+    FOUND_NEW_DAMAGE = 1 << 16,     // damaged ranges (log_damage.h) that were not stored before
 };
 
 enum log_verdict { LOG_INTACT, LOG_TORN, LOG_SHORT, LOG_DAMAGED, LOG_COPIED };

@@ -808,6 +808,32 @@ static void a_kill_between_the_first_write_and_its_note_is_no_loss(void **state)
     end(&b);
 }
 
+static bool proves_its_logs_after_a_kill(struct broker *b)
+{
+    shm_checkpoint_set_epoch(b->store.dir, 7);
+    stop(b, KILLED);
+    start(b);
+    return shm_checkpoint_intact_epoch(b->store.dir) == 7;
+}
+
+static void only_new_damage_puts_the_logs_in_doubt_after_a_kill(void **state)
+{
+    struct broker b;
+    begin(&b);
+    write_up_to(&b, 25, 1);
+    assert_int_equal(plog_flush_all(b.log, NULL), 0);
+    assert_int_equal(vfs_faulty_corrupt(b.store.disk, path_of(segment_name(0, ".log")), 100, 1), 0);
+    find_damage(&b);
+    assert_true(plog_is_damaged(b.log));
+    assert_true(proves_its_logs_after_a_kill(&b));
+
+    assert_int_equal(small_file_remove(fs_of(&b), path_of(segment_name(10, ".log")), NULL), 0);
+    assert_false(proves_its_logs_after_a_kill(&b));
+    assert_true(proves_its_logs_after_a_kill(&b));
+    assert_true(plog_is_damaged(b.log));
+    end(&b);
+}
+
 TEST_GROUP("adoption")
 {
     const struct CMUnitTest tests[] = {
@@ -836,6 +862,7 @@ TEST_GROUP("adoption")
         cmocka_unit_test(a_removed_segment_is_noticed_whatever_else_is_gone),
         cmocka_unit_test(the_loss_of_checksums_alone_undoes_no_trim),
         cmocka_unit_test(the_loss_of_the_last_segment_undoes_no_trim),
+        cmocka_unit_test(only_new_damage_puts_the_logs_in_doubt_after_a_kill),
         cmocka_unit_test(a_kill_between_the_first_write_and_its_note_is_no_loss)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,11 +8,11 @@
 #include "storage/log/log_verdict.h"
 #include "tests/unit/test_group.h"
 
-#define EVERY_FINDING (2U * FOUND_DAMAGED_RANGES - 1)
+#define EVERY_FINDING (2U * FOUND_NEW_DAMAGE - 1)
 // What damage to the log's own segments can show, while its side files are as it wrote them.
 #define OF_DAMAGE                                                                                            \
     (FOUND_BYTES | FOUND_DELETING | FOUND_FEWER | FOUND_CUT | FOUND_BELOW_RECOVERY | FOUND_BELOW_END |       \
-     FOUND_OTHER_EPOCH | FOUND_DAMAGED_RANGES)
+     FOUND_OTHER_EPOCH | FOUND_NEW_DAMAGE)
 #define BY_STAMP_OR_SIZE                                                                                     \
     (FOUND_IN_FRONT | FOUND_OTHER_LIST | FOUND_MORE | FOUND_LESS | FOUND_NO_LIST | FOUND_LATER_EPOCH)
 
@@ -88,7 +88,7 @@ static void any_other_log_gets_the_verdict_of_its_worst_finding(void **state)
     {
         enum log_verdict verdict = log_verdict_of(certainty, found);
         bool is_short = has(found, FOUND_BELOW_END);
-        bool is_damaged = has(found, FOUND_DAMAGED_RANGES) ||
+        bool is_damaged = has(found, FOUND_NEW_DAMAGE) ||
                           (certainty == EXPECTED_AFTER_KILL && has(found, FOUND_OTHER_EPOCH));
         if (verdict == LOG_COPIED)
             continue;
