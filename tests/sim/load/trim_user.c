@@ -172,7 +172,9 @@ static void follow_partition(struct trim_user *u, struct followed_event *f, part
     bool is_trim = removal_of_partition(image, f->id, i).trims > 0;
     if (!is_trim && removed_ranges_are_open(&ranges))
         u->partitions[i].lowered_ms = now;
-    if (is_trim && gone_ms != 0 && now - gone_ms > REMOVED_GRACE_MS)
+    // The range of a lowered retention also takes what trims have removed while it waited for the controller.
+    bool was_trimmed = is_trim || first < u->partitions[i].trimmed;
+    if (was_trimmed && gone_ms != 0 && now - gone_ms > REMOVED_GRACE_MS)
         p->excuse = EXCUSE_LATE_EVENT;
     else if (is_trim && gone_ms != 0 && u->partitions[i].lowered_ms >= gone_ms)
         p->excuse = EXCUSE_TWO_ENTRIES;
