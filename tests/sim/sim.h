@@ -41,6 +41,7 @@ struct sim {
         mono_us from, to;
     } blocked_waits[PLAN_CLIENTS_MAX]; // each client's last long wait at a broker that its slow disk blocks
     uint32_t stateless_shares;         // partitions, as bits, for which health has listed share_state_missing
+    int64_t share_backlog;             // the share group's highest lag since the producers have stopped
     bool calm;                         // faults are over: everything must be well soon
     bool quiet;                        // all clients have finished writing
     bool rest;                         // all clients have left

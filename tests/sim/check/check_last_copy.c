@@ -3,12 +3,13 @@
 //
 // It watches each truncation and removal of a segment, so no fault and no election excuses anything: a record
 // that the leader has lost must stay in another replica's log or in a cutoff file, or be in a committed
-// remote segment.
+// remote segment. A recovery may also cut what its journal is about to put back.
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/record/batch.h"
 #include "tests/sim/check/checkers.h"
+#include "tests/sim/check/disk_journal.h"
 #include "tests/sim/check/disk_log.h"
 #include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/check/records.h"
@@ -144,6 +145,21 @@ static bool is_tiered(const struct remote_log *remote, struct slice batch)
                                            batch.len - BATCH_CRC_START) == 0;
 }
 
+// A recovery cuts the log at a torn write, and then appends the synced batches from the journal. That works
+// if the journal has them all from `kept_end` on, where the log will end.
+static bool is_replayed(const struct sim_node *n, const struct ledger_partition *p, struct slice batch,
+                        log_offset kept_end)
+{
+    struct disk_journal_log log = {p->topic, p->partition, p->topic_id};
+    for (unsigned k = 0; k < n->dirs_count && !n->running; k++) {
+        struct disk_journal_find j = disk_journal_find(world_host_disk(n->host), format_dir_path(k), log,
+                                                       batch_base_offset(batch.data));
+        if (j.from <= kept_end && slice_equal(j.batch, batch))
+            return true;
+    }
+    return false;
+}
+
 static void on_discard(void *data, struct world_host *h, const char *path, uint64_t from)
 {
     struct last_copy *c = of_site[world_host_name(h)[0] == 'm'];
@@ -159,10 +175,15 @@ static void on_discard(void *data, struct world_host *h, const char *path, uint6
     (void)snprintf(name, sizeof name, "%s-%d", p->topic, p->partition);
     struct remote_log remote;
     remote_log_open(&remote, c->sim, p->topic_id, p->partition);
+    log_offset kept_end = strtoll(strrchr(path, '/') + 1, NULL, 10);
     for (struct batch_iter it = batch_iter_of(file); batch_iter_next(&it);) {
         struct search s = {.batch = slice_of(it.batch, it.size), .name = name, .cut_from = from};
-        if ((uint64_t)(it.batch - file.data) + it.size > from && !is_tiered(&remote, s.batch) &&
-            must_survive(c, p, s.batch) && !has_other_copy(c->sim, s, n, path) &&
+        if ((uint64_t)(it.batch - file.data) + it.size <= from) {
+            kept_end = batch_last_offset(it.batch) + 1;
+            continue;
+        }
+        if (!is_tiered(&remote, s.batch) && must_survive(c, p, s.batch) &&
+            !has_other_copy(c->sim, s, n, path) && !is_replayed(n, p, s.batch, kept_end) &&
             !is_copied_anew(c->sim, p, s) &&
             !(vfs_faulty_is_limited(world_host_disk(h)) && sim_excused(c->sim, EXCUSE_NO_ROOM_TO_SET_ASIDE)))
             sim_fail(c->sim, NAME,

@@ -219,6 +219,7 @@ static void on_lag(void *state, const void *answer)
         return;
     }
     int finished = 0;
+    int64_t lag = 0;
     for (int32_t i = 0; i < a->groups[0].topics[0].partitions_count; i++) {
         const struct kp_describe_share_group_offsets_response_describe_share_group_offsets_response_partition
             *p = &a->groups[0].topics[0].partitions[i];
@@ -231,11 +232,14 @@ static void on_lag(void *state, const void *answer)
             client_tries(d->link.client, &d->starting[p->partition_index], "see its share group start on",
                          PLAN_TXN_TOPIC_NAME, p->partition_index);
         bool is_stateless = p->start_offset < 0 && (sim_of(d)->stateless_shares >> p->partition_index & 1);
+        lag += p->error_code == KE_NONE && p->lag > 0 ? p->lag : 0;
         finished += p->error_code == KE_NONE && (p->lag == 0 || is_stateless);
         sim_trace(sim_of(d), d->link.client->wire.client_id,
                   "share partition %d starts at %lld, lag %lld, error %d", p->partition_index,
                   (long long)p->start_offset, (long long)p->lag, p->error_code);
     }
+    if (d->phase == WAITING_FOR_LAG && lag > sim_of(d)->share_backlog)
+        sim_of(d)->share_backlog = lag;
     if (finished == PLAN_TXN_PARTITIONS && d->phase == WAITING_FOR_LAG)
         enter(d, READING_LETTERS);
 }

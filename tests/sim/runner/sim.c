@@ -24,6 +24,7 @@
 #include "tests/sim/runner/trace.h"
 
 #define OVERLOAD_US 10000000                // for which a disk has had a backlog without a fault
+#define SHARE_RECORD_MS 30                  // that the workers may take for each record of a backlog
 #define SAME_TIME_MAX 2000000               // events at one time: something turns in circles
 #define IDLE_RUNS 4                         // one of so many
 #define REST_MS 300                         // until connections are closed and what was under way is over
@@ -163,6 +164,19 @@ static void describe(struct run *r, char *out, size_t size)
     }
 }
 
+static bool load_is_idle(struct run *r, const char **why_not)
+{
+    *why_not = sim_load_waiting_for(r->sim.load);
+    return sim_load_is_idle(r->sim.load);
+}
+
+// A share worker has one request under way, and spends much of its time in fetches from idle partitions. A
+// record that it keeps releasing comes alone for its last deliveries. So a backlog needs time by its size.
+static uint64_t backlog_ms(const struct run *r)
+{
+    return (uint64_t)r->sim.share_backlog * SHARE_RECORD_MS;
+}
+
 // Waits until it holds for all sites at once.
 static void settle(struct run *r, uint64_t ms, bool (*done)(struct run *r, const char **why_not))
 {
@@ -173,7 +187,7 @@ static void settle(struct run *r, uint64_t ms, bool (*done)(struct run *r, const
             x = x->standby;
             continue;
         }
-        if (run_now_ms(r) >= until) {
+        if (run_now_ms(r) >= until + (done == load_is_idle ? backlog_ms(x) : 0)) {
             char who[512];
             describe(x, who, sizeof who);
             sim_fail(&x->sim, "liveness", "%" PRIu64 " ms after the faults: %s%s", ms, why ? why : "?", who);
@@ -288,12 +302,6 @@ static bool is_well_again(struct run *r, const char **why_not)
 {
     stop_overload(r);
     return all_is_well(r, why_not);
-}
-
-static bool load_is_idle(struct run *r, const char **why_not)
-{
-    *why_not = sim_load_waiting_for(r->sim.load);
-    return sim_load_is_idle(r->sim.load);
 }
 
 static bool all_was_read(struct run *r, const char **why_not)
