@@ -24,8 +24,9 @@ static void add_holder(const struct controller *c, const struct image_topic *t, 
         holders->ids[holders->count++] = id;
 }
 
-// The leader comes first, since it may have records that were acknowledged with acks=1. A move is cancelled,
-// unless only its new replicas are whole.
+// The leader comes first, since it may have records that were acknowledged with acks=1. The old and the new
+// replicas of a move together would raise the replication factor. So a move is cancelled, or else completed
+// if only its new replicas are whole.
 static struct kept_partition kept_partition_of(struct controller *c, const struct image_topic *t,
                                                partition_id index)
 {
@@ -36,11 +37,10 @@ static struct kept_partition kept_partition_of(struct controller *c, const struc
         add_holder(c, t, index, partition_isr(p)[i], &holders);
     for (int32_t i = 0; i < p->elr_count && controller__elr_enabled(c->image); i++)
         add_holder(c, t, index, partition_elr(p)[i], &holders);
-    struct broker_list adding = PARTITION_LIST(p, adding);
-    if (broker_list_missing(holders, adding) == 0)
-        adding.count = 0;
-    return (struct kept_partition){broker_list_minus(c->arena, PARTITION_LIST(p, replicas), adding),
-                                   broker_list_minus(c->arena, holders, adding)};
+    bool completes = holders.count > 0 && broker_list_missing(holders, PARTITION_LIST(p, adding)) == 0;
+    struct broker_list dropped = completes ? PARTITION_LIST(p, removing) : PARTITION_LIST(p, adding);
+    return (struct kept_partition){broker_list_minus(c->arena, PARTITION_LIST(p, replicas), dropped),
+                                   broker_list_minus(c->arena, holders, dropped)};
 }
 
 // The throttles of a move end with it.

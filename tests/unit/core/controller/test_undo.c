@@ -265,6 +265,38 @@ static void empty_and_short_lived_topics_push_out_only_each_other(void **state)
     assert_int_equal(sweep(k, untold), EVENT_KEPT);
 }
 
+// Partition 0 is on its way from broker 1 to broker 2. Partition 1 is whole, so the deletion can be undone.
+static void a_topic_that_is_deleted_during_a_move_keeps_its_replication_factor(void **state)
+{
+    struct cluster *k = *state;
+    static const struct {
+        int32_t whole, kept; // the broker in the ISR, if any, and the replica of an undo
+    } cases[] = {{1, 1}, {2, 2}, {LEADER_NONE, 1}};
+    (void)delete_t(k);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        int32_t both[] = {2, 1}, whole = cases[i].whole, count = 0;
+        assert_int_equal(cluster_create(k, "t", 2, 1), KE_NONE);
+        (void)cluster_op(k);
+        struct kp_partition_change_record *r =
+            &record_list_add(&k->records, METADATA_PARTITION_CHANGE, 2)->body.partition_change;
+        r->topic_id = topic_id(topic(k, "t"));
+        r->partition_id = 0;
+        r->leader = whole;
+        BROKER_LIST_STORE(r, replicas, broker_list_of(both, 2));
+        BROKER_LIST_STORE(r, adding_replicas, broker_list_of(both, 1));
+        BROKER_LIST_STORE(r, removing_replicas, broker_list_of(both + 1, 1));
+        BROKER_LIST_STORE(r, isr, broker_list_of(&whole, whole != LEADER_NONE));
+        r->directories = (struct uuid[]){uuid_number(5002), uuid_number(5001)};
+        r->directories_count = 2;
+        cluster_replay(k);
+        log_offset id = delete_t(k);
+        const struct kept_partition *p = kept_partitions_read(k->img, id, &k->arena, &count);
+        assert_int_equal(count, 2);
+        assert_int_equal(p->replicas.count, 1);
+        assert_int_equal(p->replicas.ids[0], cases[i].kept);
+    }
+}
+
 #define UNDO_TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
 TEST_GROUP("undo")
@@ -276,6 +308,7 @@ TEST_GROUP("undo")
         UNDO_TEST(a_coordinator_that_runs_is_awaited_beyond_that_time),
         UNDO_TEST(an_event_stays_while_its_keeper_owes_a_later_deletion_its_logs),
         UNDO_TEST(an_undo_that_ends_short_still_covers_the_logs_of_an_absent_keeper),
+        UNDO_TEST(a_topic_that_is_deleted_during_a_move_keeps_its_replication_factor),
         UNDO_TEST(trims_push_out_only_those_of_their_own_topic),
         UNDO_TEST(empty_and_short_lived_topics_push_out_only_each_other),
     };
