@@ -418,6 +418,21 @@ static void judge_elections(struct run *r, const struct image_partition *p)
     book->epoch = p->epoch;
 }
 
+// The checkpoints name a log by topic and partition, and a broker forgets a deleted one when it opens the
+// next of that name. If it is killed before that, an undeclared copy gets the deleted log's start, which
+// tiering may have raised.
+static void delete_topic(struct run *r, const struct image_partition *p)
+{
+    struct sim_copies *book = &r->copies->book;
+    for (int32_t i = 0; i < p->replicas_count; i++) {
+        const struct partition *replica =
+            sim_node_replica(sim_broker(&r->sim, partition_replicas(p)[i]), book->topic_id, 0);
+        if (replica && replica->log && plog_start_offset(replica->log) > book->deleted_below)
+            book->deleted_below = plog_start_offset(replica->log);
+    }
+    operate(r, PLAN_TOPIC_DELETE);
+}
+
 static void on_look(struct run *r, void *data, uint64_t number)
 {
     struct run_copies *c = r->copies;
@@ -438,7 +453,7 @@ static void on_look(struct run *r, void *data, uint64_t number)
     else if (!c->event)
         back_up(r, topic_partition(t, 0));
     else if (uuid_equal(topic_id(t), c->to_delete))
-        operate(r, PLAN_TOPIC_DELETE);
+        delete_topic(r, topic_partition(t, 0));
     else if (!run_recovery_is_open(r) && stop_replicas(r, topic_partition(t, 0)))
         restore(r, topic_partition(t, 0));
 }
