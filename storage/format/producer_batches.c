@@ -19,8 +19,8 @@
 //             27  8 the time since which it is silent
 //
 // The file belongs to no particular snapshot. A producer's list is used up to the batch that the snapshot
-// names, and not at all without that batch, so an outdated file says nothing wrong. Its silence counts only
-// if the snapshot names the same last batch.
+// names, and not at all without that batch, so an outdated file does no harm. Its silence counts only if the
+// snapshot names the same last batch.
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
 #include "core/record/crc32c.h"
@@ -111,20 +111,6 @@ static bool decode_producer(struct slice *rest, struct producer_entry *e)
     return true;
 }
 
-// A full disk may take a snapshot and refuse this file. The former file then lacks batches whose producers
-// still wait for an answer, and a retry would be out of order. Such a file shows by a producer that is past
-// its first batch, and that has written at `end` or later, behind all batches that the file knows.
-static bool is_outdated(const struct producer_states *p, log_offset end)
-{
-    for (unsigned i = 0; i < producer_states_count(p); i++) {
-        const struct producer_entry *e = producer_states_at(p, i);
-        if (e->batches_count == 1 && e->batches[0].last_offset >= end &&
-            e->batches[0].last_sequence != e->batches[0].offset_delta)
-            return true;
-    }
-    return false;
-}
-
 bool producer_batches_merge(struct producer_states *p, struct slice bytes)
 {
     if (bytes.len < HEADER_BYTES || bytes_load_be16(bytes.data) != VERSION)
@@ -133,15 +119,11 @@ bool producer_batches_merge(struct producer_states *p, struct slice bytes)
     if (crc32c(rest.data, rest.len) != bytes_load_be32(bytes.data + 2))
         return false;
     struct producer_entry saved;
-    log_offset end = 0;
     while (decode_producer(&rest, &saved)) {
-        bool is_silence = saved.producer_id < 0;
-        if (is_silence)
+        if (saved.producer_id < 0)
             recall_silence(p, &saved);
         else
             producer_states_recall(p, &saved);
-        log_offset its_end = is_silence ? saved.batches[0].last_offset : end_of(&saved);
-        end = its_end > end ? its_end : end;
     }
-    return rest.len == 0 && !is_outdated(p, end);
+    return rest.len == 0;
 }

@@ -166,8 +166,7 @@ int producer_states_decode(struct producer_states *p, struct slice bytes, struct
 
 // The recent batches and silences of all producers, which a snapshot has no room for. `*out` by mem_alloc.
 void producer_batches_encode(const struct producer_states *p, uint8_t **out, size_t *len);
-// Adds them to state that was just decoded from a snapshot. False if the bytes are damaged, or older than
-// the snapshot.
+// Adds them to state that was just decoded from a snapshot. False if the bytes are damaged.
 bool producer_batches_merge(struct producer_states *p, struct slice bytes);
 
 #endif

@@ -292,7 +292,9 @@ static int write_side_files(struct roll *r, struct errmsg *msg)
         int rc = write_side_file(r, which, msg);
         r->files[which].tried = true;
         r->files[which].written = rc == 0;
-        if (rc && !(rc == ERR_NOSPACE && which == ROLL_BATCHES)) // a load can do without that one
+        if (rc == ERR_NOSPACE && which == ROLL_BATCHES)
+            rc = plog__drop_recent_batches(r->log, msg);
+        if (rc)
             return rc;
     }
     return 0;

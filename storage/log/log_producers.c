@@ -213,6 +213,14 @@ int plog__snapshot_write(struct partition_log *log, const struct producer_states
     return rc;
 }
 
+// A full disk may refuse this file and still take the snapshot. A load would trust the former file, know only
+// the last batch of a producer, and refuse the retry of an earlier one as out of order. Without a file, the
+// load reads the recent segments. So the former file goes.
+int plog__drop_recent_batches(const struct partition_log *log, struct errmsg *msg)
+{
+    return plog__remove_file(log, PRODUCER_BATCHES_NAME, msg);
+}
+
 int plog__write_recent_batches(struct partition_log *log, const struct producer_states *states,
                                struct errmsg *msg)
 {
@@ -226,7 +234,7 @@ int plog__write_recent_batches(struct partition_log *log, const struct producer_
                  ? 0
                  : plog__save_file(log, SMALL_BATCHES, batches, msg);
     mem_free(bytes);
-    return rc == ERR_NOSPACE ? 0 : rc;
+    return rc == ERR_NOSPACE ? plog__drop_recent_batches(log, msg) : rc;
 }
 
 int plog__snapshot_take(struct partition_log *log, log_offset end, struct errmsg *msg)

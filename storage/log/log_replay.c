@@ -97,8 +97,7 @@ static void recall_from_segments(struct replay *r, log_offset at)
 }
 
 // Without the file of recent batches, the recent segments have most of them: a power cut may tear the file
-// just after a roll, and a full disk may leave it outdated. Reading those is not worth it for a directory
-// that never had the file.
+// just after a roll. Reading those is not worth it for a directory that never had the file.
 // False: the replay is to begin at the active segment's base.
 static bool recall_batches(struct replay *r, log_offset at)
 {

@@ -157,7 +157,7 @@ static void a_stored_silence_does_not_count_for_a_producer_that_has_written_sinc
     put(p, batch(2, 0, 1, 1, 2));
     producer_states_encode(p, &snapshot, &snapshot_len);
     assert_int_equal(producer_states_decode(q, slice_of(snapshot, snapshot_len), NULL), 0);
-    assert_false(producer_batches_merge(q, slice_of(silences, silences_len))); // older than the snapshot
+    assert_true(producer_batches_merge(q, slice_of(silences, silences_len)));
     assert_int_equal(producer_states_expire(q, 4000, 1000), 1);
     assert_non_null(producer_states_find(q, 2));
     mem_free(silences);
