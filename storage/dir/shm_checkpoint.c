@@ -24,11 +24,18 @@ struct shm_slot {
 // digest of the log's name, `epoch` the CRC, `end` the base offset of the first segment or else
 // LIST_CRC_UNKNOWN or LIST_CRC_NONE, and `next_free` the number of the log's other slot.
 
+// Releases before 0.7.0 take any value but the first for the second.
+enum shm_trust {
+    SHM_TRUSTED,
+    SHM_WRITE_FAILED,
+    SHM_DAMAGE_FOUND, // by a start that has yet to compare the logs with the table
+};
+
 struct shm_table {
     uint64_t magic;
     _Atomic int64_t epoch; // broker epoch; -1: the table proves nothing yet
     _Atomic uint32_t count;
-    _Atomic uint32_t is_distrusted;
+    _Atomic uint32_t trust; // enum shm_trust
     uint32_t first_free;
     struct shm_slot slots[];
 };
@@ -67,6 +74,11 @@ static bool is_table(const struct vfs_memory *memory)
 {
     const struct shm_table *t = memory->base;
     return t->magic == SHM_MAGIC && t->count <= SLOTS_MAX && table_bytes(t->count) <= memory->size;
+}
+
+static bool has_failed_write(const struct shm_table *t)
+{
+    return t->trust != SHM_TRUSTED && t->trust != SHM_DAMAGE_FOUND;
 }
 
 // ---- the previous process ----
@@ -116,8 +128,10 @@ static int check(struct log_dir *d, const struct vfs_memory *memory, struct errm
     struct shm_table *t = memory->base;
     if (!is_table(memory))
         return err_set(why, ERR_NOTFOUND, "the machine or container was restarted");
-    int rc = t->is_distrusted || d->had_failed_sync ? err_set(why, ERR_IO, "a write or sync had failed")
-                                                    : compare_logs(d, t, why);
+    int rc = has_failed_write(t) || d->had_failed_sync ? err_set(why, ERR_IO, "a write or sync had failed")
+                                                       : compare_logs(d, t, why);
+    if (rc == 0 && t->trust == SHM_DAMAGE_FOUND)
+        rc = err_set(why, ERR_CORRUPT, "an interrupted start has found a damaged log");
     if (rc)
         log_synced__distrust_flags(d);
     return rc;
@@ -152,7 +166,7 @@ static void empty_table(struct shm_table *t, broker_epoch intact)
     t->count = 0;
     t->first_free = 0;
     t->magic = SHM_MAGIC;
-    t->is_distrusted = false;
+    t->trust = SHM_TRUSTED;
     t->epoch = intact;
 }
 
@@ -169,7 +183,7 @@ void shm_checkpoint_recall(struct log_dir *d)
         return;
     d->shm_early = open_table(d);
     struct shm_table *t = d->shm_early && is_table(d->shm_early) ? d->shm_early->base : NULL;
-    for (uint32_t i = 0; t && !t->is_distrusted && i < t->count; i++) {
+    for (uint32_t i = 0; t && !has_failed_write(t) && i < t->count; i++) {
         struct shm_slot *s = &t->slots[i];
         if (s->key == 0 && s->topic != 0 && s->next_free > 0 && s->next_free <= t->count)
             (void)hmap_put_u64(&d->list_crcs, s->topic, s);
@@ -190,6 +204,13 @@ void shm_checkpoint__claim(struct partition_log *log)
     e->certainty = EXPECTED_AFTER_KILL;
     e->list_crc = s->end < 0 ? LIST_CRC_NONE : (int64_t)(uint32_t)s->epoch;
     e->first = s->end < 0 ? 0 : s->end;
+}
+
+void shm_checkpoint__note_damage(const struct log_dir *d)
+{
+    struct shm_table *t = d->shm_early && is_table(d->shm_early) ? d->shm_early->base : NULL;
+    if (t && t->trust == SHM_TRUSTED)
+        t->trust = SHM_DAMAGE_FOUND;
 }
 
 int shm_checkpoint_start(struct log_dir *d, struct errmsg *why)
@@ -233,7 +254,7 @@ void shm_checkpoint__distrust(struct log_dir *d)
 {
     struct shm_table *t = table_of(d);
     if (t)
-        t->is_distrusted = true;
+        t->trust = SHM_WRITE_FAILED;
 }
 
 // NULL: there is no room, and the table is distrusted.
@@ -249,7 +270,7 @@ static struct shm_slot *take_slot(struct vfs_memory *memory)
         s->key = s->topic = 0;
         t->count++;
     } else {
-        t->is_distrusted = true;
+        t->trust = SHM_WRITE_FAILED;
     }
     return s;
 }

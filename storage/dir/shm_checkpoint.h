@@ -37,7 +37,9 @@ void shm_checkpoint__note(struct partition_log *log, leader_epoch last);
 // Completes the log's slot, so that it still fits if the process dies in the append that follows.
 void shm_checkpoint__before_write(struct partition_log *log);
 void shm_checkpoint__suspend(struct partition_log *log); // before a truncation
-void shm_checkpoint__distrust(struct log_dir *d);        // any thread
+// Call before a load stores new damage. If this start died, the next would take that damage for known.
+void shm_checkpoint__note_damage(const struct log_dir *d);
+void shm_checkpoint__distrust(struct log_dir *d); // any thread
 void shm_checkpoint__close(struct log_dir *d);
 
 #endif

@@ -5,6 +5,7 @@
 // damaged_range). It only says where to look: the load reads each segment that it names and believes what it
 // finds. The file may therefore be older than a patch, a truncation or a copy that an operator has put back.
 #include "core/base/mem.h"
+#include "storage/dir/shm_checkpoint.h"
 #include "storage/format/text_scan.h"
 #include "storage/log/log_files.h"
 #include "storage/log/log_damaged_ranges.h"
@@ -49,6 +50,8 @@ int plog__damage_store(struct partition_log *log, struct errmsg *msg)
 {
     struct strbuf text;
     bool unsynced = format_ranges(log, &text);
+    if (log->loaded->has_new_damage && plog_is_damaged(log))
+        shm_checkpoint__note_damage(log->dir);
     int rc = write_text(log, &text, unsynced, msg);
     log->loaded->damage_unstored = rc != 0;
     return rc;

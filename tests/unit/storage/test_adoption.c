@@ -834,6 +834,25 @@ static void only_new_damage_puts_the_logs_in_doubt_after_a_kill(void **state)
     end(&b);
 }
 
+static void new_damage_also_counts_if_the_start_that_finds_it_dies(void **state)
+{
+    struct broker b;
+    struct plog_recovery report;
+    begin(&b);
+    write_up_to(&b, 25, 1);
+    assert_int_equal(plog_flush_all(b.log, NULL), 0);
+    shm_checkpoint_set_epoch(b.store.dir, 7);
+    stop(&b, KILLED);
+    assert_int_equal(small_file_remove(fs_of(&b), path_of(segment_name(10, ".log")), NULL), 0);
+    store_open_dir(&b.store);
+    shm_checkpoint_recall(b.store.dir);
+    b.log = store_reopen(&b.store, "t", false, &report);
+    stop(&b, KILLED);
+    start(&b);
+    assert_int_equal(shm_checkpoint_intact_epoch(b.store.dir), -1);
+    end(&b);
+}
+
 TEST_GROUP("adoption")
 {
     const struct CMUnitTest tests[] = {
@@ -863,6 +882,7 @@ TEST_GROUP("adoption")
         cmocka_unit_test(the_loss_of_checksums_alone_undoes_no_trim),
         cmocka_unit_test(the_loss_of_the_last_segment_undoes_no_trim),
         cmocka_unit_test(only_new_damage_puts_the_logs_in_doubt_after_a_kill),
+        cmocka_unit_test(new_damage_also_counts_if_the_start_that_finds_it_dies),
         cmocka_unit_test(a_kill_between_the_first_write_and_its_note_is_no_loss)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
