@@ -170,6 +170,11 @@ bool partition_in_isr(const struct image_partition *p, broker_id id);
 // The new replica of a cancelled move stops copying, unless it is in sync.
 bool partition_abandons(const struct image_partition *p, broker_id id);
 bool partition_reassigning(const struct image_partition *p); // adding or removing is not empty
+// How many more replicas it has during a move than both before and after it.
+static inline int32_t partition_move_surplus(const struct image_partition *p)
+{
+    return p->adding_count < p->removing_count ? p->adding_count : p->removing_count;
+}
 static inline broker_id partition_preferred(const struct image_partition *p)
 {
     return p->ids[0];

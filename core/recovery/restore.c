@@ -172,7 +172,8 @@ static void add_replica(struct kp_partition_record *p, broker_id id, struct uuid
 }
 
 // Old replicas stay in their order. One that is known to have no log stays only if no other broker has taken
-// its place. Returns whether the list has changed.
+// its place, which a move that was under way at the backup may have done. Returns whether the list has
+// changed.
 static bool place_known(struct restore *r, const struct image_partition *old, struct holders h,
                         struct kp_partition_record *p)
 {
@@ -180,7 +181,7 @@ static bool place_known(struct restore *r, const struct image_partition *old, st
     for (size_t i = 0; i < h.count; i++)
         newcomers += !partition_has_replica(old, h.first[i].node->node_id) &&
                      log_on(h, h.first[i].node->node_id) == &h.first[i];
-    int32_t to_drop = newcomers;
+    int32_t to_drop = newcomers + partition_move_surplus(old);
     for (uint32_t i = 0; i < old->replicas_count; i++) {
         broker_id id = partition_replicas(old)[i];
         const struct found_log *l = log_on(h, id);
@@ -191,7 +192,7 @@ static bool place_known(struct restore *r, const struct image_partition *old, st
         else if (to_drop-- <= 0)
             add_replica(p, id, UUID_DIR_UNASSIGNED);
     }
-    return newcomers > 0;
+    return newcomers > 0 || p->replicas_count < (int32_t)old->replicas_count;
 }
 
 static int set_epochs(struct restore *r, const struct candidate *c, const struct image_partition *old,

@@ -39,8 +39,12 @@ static struct kept_partition kept_partition_of(struct controller *c, const struc
         add_holder(c, t, index, partition_elr(p)[i], &holders);
     bool completes = holders.count > 0 && broker_list_missing(holders, PARTITION_LIST(p, adding)) == 0;
     struct broker_list dropped = completes ? PARTITION_LIST(p, removing) : PARTITION_LIST(p, adding);
-    return (struct kept_partition){broker_list_minus(c->arena, PARTITION_LIST(p, replicas), dropped),
-                                   broker_list_minus(c->arena, holders, dropped)};
+    struct broker_list replicas = broker_list_minus(c->arena, PARTITION_LIST(p, replicas), dropped);
+    // A move that was given another target drops some of its new replicas too, which may be all holders.
+    if (completes && replicas.count > 0 && broker_list_missing(holders, replicas) == holders.count)
+        replicas.ids[replicas.count - 1] = holders.ids[0];
+    return (struct kept_partition){
+        replicas, broker_list_minus(c->arena, holders, broker_list_minus(c->arena, holders, replicas))};
 }
 
 // The throttles of a move end with it.

@@ -167,7 +167,8 @@ static struct kept_partition place(const struct kept_event *k, partition_id inde
     struct broker_list staying = broker_list_minus(arena, old, broker_list_minus(arena, old, holders));
     holders = broker_list_union(arena, staying, holders); // in the former order of preference
     struct broker_list replicas = broker_list_union(arena, holders, old);
-    replicas.count = old.count > holders.count ? old.count : holders.count;
+    int32_t places = old.count - (p ? partition_move_surplus(p) : 0);
+    replicas.count = places > holders.count ? places : holders.count;
     return (struct kept_partition){replicas, holders};
 }
 

@@ -265,16 +265,18 @@ static void empty_and_short_lived_topics_push_out_only_each_other(void **state)
     assert_int_equal(sweep(k, untold), EVENT_KEPT);
 }
 
-// Partition 0 is on its way from broker 1 to broker 2. Partition 1 is whole, so the deletion can be undone.
+// Partition 0 is on its way from broker 1 to broker 2, after a start towards broker 3. Partition 1 is whole,
+// so the deletion can be undone.
 static void a_topic_that_is_deleted_during_a_move_keeps_its_replication_factor(void **state)
 {
     struct cluster *k = *state;
     static const struct {
         int32_t whole, kept; // the broker in the ISR, if any, and the replica of an undo
-    } cases[] = {{1, 1}, {2, 2}, {LEADER_NONE, 1}};
+    } cases[] = {{1, 1}, {2, 2}, {3, 3}, {LEADER_NONE, 1}};
+    cluster_brokers(k, 3, 3);
     (void)delete_t(k);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        int32_t both[] = {2, 1}, whole = cases[i].whole, count = 0;
+        int32_t all[] = {2, 3, 1}, whole = cases[i].whole, count = 0;
         assert_int_equal(cluster_create(k, "t", 2, 1), KE_NONE);
         (void)cluster_op(k);
         struct kp_partition_change_record *r =
@@ -282,18 +284,19 @@ static void a_topic_that_is_deleted_during_a_move_keeps_its_replication_factor(v
         r->topic_id = topic_id(topic(k, "t"));
         r->partition_id = 0;
         r->leader = whole;
-        BROKER_LIST_STORE(r, replicas, broker_list_of(both, 2));
-        BROKER_LIST_STORE(r, adding_replicas, broker_list_of(both, 1));
-        BROKER_LIST_STORE(r, removing_replicas, broker_list_of(both + 1, 1));
+        BROKER_LIST_STORE(r, replicas, broker_list_of(all, 3));
+        BROKER_LIST_STORE(r, adding_replicas, broker_list_of(all, 2));
+        BROKER_LIST_STORE(r, removing_replicas, broker_list_of(all + 1, 2));
         BROKER_LIST_STORE(r, isr, broker_list_of(&whole, whole != LEADER_NONE));
-        r->directories = (struct uuid[]){uuid_number(5002), uuid_number(5001)};
-        r->directories_count = 2;
+        r->directories = (struct uuid[]){uuid_number(5002), uuid_number(5003), uuid_number(5001)};
+        r->directories_count = 3;
         cluster_replay(k);
         log_offset id = delete_t(k);
         const struct kept_partition *p = kept_partitions_read(k->img, id, &k->arena, &count);
         assert_int_equal(count, 2);
         assert_int_equal(p->replicas.count, 1);
         assert_int_equal(p->replicas.ids[0], cases[i].kept);
+        assert_int_equal(p->holders.count, whole != LEADER_NONE);
     }
 }
 

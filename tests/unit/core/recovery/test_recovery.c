@@ -324,6 +324,30 @@ static void a_wiped_replica_stays_if_nobody_took_its_place(void **state)
     assert_string_equal(strbuf_text(&w.notes), "");
 }
 
+// The backup was taken while the replica on broker 3 moved to broker 4.
+static void a_move_that_has_ended_since_leaves_no_replica_too_many(void **state)
+{
+    struct metadata_record r;
+    int32_t replicas[] = {1, 2, 4, 3};
+    metadata_record_init(&r, METADATA_PARTITION, 0);
+    r.body.partition = (struct kp_partition_record){.topic_id = id_of(1),
+                                                    .replicas = replicas,
+                                                    .replicas_count = 4,
+                                                    .isr = replicas,
+                                                    .isr_count = 2,
+                                                    .adding_replicas = replicas + 2,
+                                                    .adding_replicas_count = 1,
+                                                    .removing_replicas = replicas + 3,
+                                                    .removing_replicas_count = 1,
+                                                    .leader = 1,
+                                                    .leader_epoch = 5};
+    apply(0, 1, &r);
+    for (int i = 0; i < 3; i++)
+        add_log(replicas[i], "t", 1, 0, 5, 0);
+    found(true, false);
+    assert_replicas(founded("t", 0), "124");
+}
+
 static void unknown_topics_are_adopted_without_retention(void **state)
 {
     add_log(4, "young", 2, 2, 0, 0);
@@ -445,6 +469,7 @@ TEST_GROUP("recovery")
         TEST(a_broker_that_an_earlier_recovery_left_out_conflicts),
         TEST(restored_replicas_are_where_the_logs_are),
         TEST(a_wiped_replica_stays_if_nobody_took_its_place),
+        TEST(a_move_that_has_ended_since_leaves_no_replica_too_many),
         TEST(unknown_topics_are_adopted_without_retention),
         TEST(adopted_share_state_has_all_its_partitions_and_is_not_compacted),
         TEST(the_newest_topic_of_a_name_wins),
