@@ -22,8 +22,8 @@ struct sim_copies {
     unsigned restored;                          // the first so many came with the files
     unsigned trimmed;                           // the first so many may have been deleted on request
     unsigned served;                            // the next one that the client wants to see
-    log_offset deleted_below;  // the highest start that was asked for, or that a deleted log had
-    leader_epoch epoch;        // earlier leaders had other files
+    log_offset deleted_below;                   // the highest start that was ever asked for
+    leader_epoch epoch;                         // earlier leaders had other files
     leader_epoch judged_epoch; // a later leader may have been forced on the partition, and lack some
     bool may_pass_for_own;     // the files came without `restored`, and nothing else need give them away
     bool paused;               // the client begins nothing

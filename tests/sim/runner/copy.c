@@ -38,6 +38,8 @@ struct run_copies {
     struct uuid to_delete;                    // the topic that it deletes first
     bool has_killed;                          // a restore has, and such a broker may not have started since
     int64_t judged_loss;                      // the id of the last one that a forced election has caused
+    log_offset
+        deleted_start[PLAN_NODES_MAX]; // of each node's log of that topic, until it has one of the next
     uint64_t until_ms, asked_ms, backup_ms;
 };
 
@@ -249,7 +251,12 @@ static void excuse_undeclared(struct run *r, const struct image_partition *p, bo
         return;
     if (has_its_only_gap_before_the_last_batch(book) && sim_excused(&r->sim, EXCUSE_UNDECLARED_COPY))
         book->restored = --book->count;
-    while (book->trimmed < book->count && book->owed[book->trimmed].offset < book->deleted_below &&
+    log_offset below = book->deleted_below;
+    for (int32_t i = 0; i < p->replicas_count; i++) {
+        log_offset start = r->copies->deleted_start[sim_broker(&r->sim, partition_replicas(p)[i])->index];
+        below = start > below ? start : below;
+    }
+    while (book->trimmed < book->count && book->owed[book->trimmed].offset < below &&
            sim_excused(&r->sim, EXCUSE_UNDECLARED_COPY))
         book->trimmed++;
 }
@@ -260,6 +267,9 @@ static bool stop_replicas(struct run *r, const struct image_partition *p)
     bool down = true;
     for (int32_t i = 0; i < p->replicas_count; i++) {
         struct sim_node *n = sim_broker(&r->sim, partition_replicas(p)[i]);
+        const struct partition *replica = sim_node_replica(n, r->copies->book.topic_id, 0);
+        if (replica && replica->log)
+            r->copies->deleted_start[n->index] = 0;
         run_node_of(r, n)->held = true;
         if (n->booted && (r->copies->event->b & PLAN_COPY_AFTER_KILL))
             sim_node_crash(n, false);
@@ -423,12 +433,12 @@ static void judge_elections(struct run *r, const struct image_partition *p)
 // tiering may have raised.
 static void delete_topic(struct run *r, const struct image_partition *p)
 {
-    struct sim_copies *book = &r->copies->book;
+    struct run_copies *c = r->copies;
     for (int32_t i = 0; i < p->replicas_count; i++) {
-        const struct partition *replica =
-            sim_node_replica(sim_broker(&r->sim, partition_replicas(p)[i]), book->topic_id, 0);
-        if (replica && replica->log && plog_start_offset(replica->log) > book->deleted_below)
-            book->deleted_below = plog_start_offset(replica->log);
+        const struct sim_node *n = sim_broker(&r->sim, partition_replicas(p)[i]);
+        const struct partition *replica = sim_node_replica(n, c->to_delete, 0);
+        if (replica && replica->log)
+            c->deleted_start[n->index] = plog_start_offset(replica->log);
     }
     operate(r, PLAN_TOPIC_DELETE);
 }
