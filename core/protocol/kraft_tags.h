@@ -38,6 +38,8 @@
 #define KP_TAG_STORED_DEFAULT 10001
 // DescribeRemoteTopics response to a list: the folders of the store that were left out, and why, as UTF-8.
 #define KP_TAG_SKIPPED_FOLDERS 10000
+// ListGroups response: a byte for each partition of __consumer_offsets, which is 1 if its groups are listed.
+#define KP_TAG_LISTED_PARTITIONS 10037
 
 void kp_tag_add(struct kp_unknown_tags *tags, uint32_t tag, struct slice value, struct arena *arena);
 
@@ -72,7 +74,8 @@ static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32
 #define KP_TAG_RECLAIM 10070
 // BrokerRegistration response with KP_TAG_ID_TAKEN: the id stays refused when its holder stops.
 #define KP_TAG_SUPERSEDED 10002
-// Fetch request of a mirror: it wants KP_TAG_PURGED too, with delete.retention.ms.
+// Fetch request of a mirror: it wants KP_TAG_PURGED too, with delete.retention.ms. ListGroups request of a
+// mirror: it wants KP_TAG_LISTED_PARTITIONS.
 #define KP_TAG_MIRROR 10030
 // DescribeCluster response of a controller that follows the quorum without being a voter.
 #define KP_TAG_OBSERVER 10010

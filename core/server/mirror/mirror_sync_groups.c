@@ -5,7 +5,9 @@
 #include "core/server/mirror/mirror_sync_groups.h"
 
 #include <stdlib.h>
+#include "core/metadata/topic_name.h"
 #include "core/protocol/gen/describe_share_group_offsets_request.h"
+#include "core/protocol/gen/list_groups_request.h"
 #include "core/protocol/gen/offset_fetch_request.h"
 #include "core/protocol/group_positions.h"
 
@@ -256,17 +258,53 @@ static void add_groups(struct sync_task *t, const struct kp_list_groups_response
     }
 }
 
+// Apache Kafka and older releases do not say which partitions they have listed, so the metadata must do.
+static void note_listed_partitions(struct offset_snapshot *s, const struct kp_list_groups_response *in,
+                                   broker_id lister)
+{
+    struct slice told = kp_tag_get(&in->unknown_tags, KP_TAG_LISTED_PARTITIONS);
+    for (int32_t i = 0; i < s->coordinators.count; i++)
+        s->is_listed[i] |= slice_is_null(told) ? s->coordinators.ids[i] == lister
+                                               : (size_t)i < told.len && told.data[i] == 1;
+}
+
+// While a partition of __consumer_offsets has no leader, or changes it, no broker lists its groups, and none
+// reports an error. A switch would leave those groups at old offsets, and a discard at those of its drill. So
+// a list counts only if it covers every partition.
+static void check_list(struct sync_task *t)
+{
+    const struct offset_snapshot *s = t->round.snapshot;
+    int32_t i = 0;
+    while (i < s->coordinators.count && s->is_listed[i])
+        i++;
+    if (i < s->coordinators.count)
+        sync__fail(t, "cannot list all groups %s: no broker answers for " TOPIC_CONSUMER_OFFSETS "-%d",
+                   s->kind == SNAPSHOT_SOURCE ? "of the source" : "here", i);
+    read_batch(t);
+}
+
 static void take_list(struct sync_task *t, void *data, const void *response, int16_t version)
 {
     const struct kp_list_groups_response *in = response;
     broker_id lister = *(const broker_id *)data;
     if (in->error_code != KE_NONE)
         sync__fail(t, "cannot list the groups of broker %d: %s", lister, kafka_error_name(in->error_code));
+    note_listed_partitions(t->round.snapshot, in, lister);
     if (t->round.snapshot->kind != SNAPSHOT_OWN)
         add_groups(t, in, lister, true);
     add_groups(t, in, lister, false);
     if (t->round.snapshot->arena.used > SNAPSHOT_BYTES_MAX)
         sync__fail(t, "there are too many groups; narrow the setting " MIRROR_GROUPS);
+}
+
+static struct broker_list local_coordinators(struct sync_round *r)
+{
+    const struct image_topic *offsets = image_topic_named(r->image, SLICE_LIT(TOPIC_CONSUMER_OFFSETS));
+    int32_t count = offsets ? topic_partition_count(offsets) : 0;
+    struct broker_list leaders = broker_list_create(&r->arena, count);
+    for (partition_id i = 0; i < count; i++)
+        leaders.ids[leaders.count++] = topic_partition(offsets, i)->leader;
+    return leaders;
 }
 
 void groups__read(struct sync_task *t, sync_step *then)
@@ -275,11 +313,16 @@ void groups__read(struct sync_task *t, sync_step *then)
         .what = "list groups", .key = KP_API_LIST_GROUPS, .version_max = 4, .take = take_list};
     struct sync_round *r = &t->round;
     bool here = r->snapshot->kind != SNAPSHOT_SOURCE;
-    r->snapshot->then = then;
+    struct offset_snapshot *s = r->snapshot;
+    s->then = then;
+    s->coordinators = here ? local_coordinators(r) : r->coordinators;
+    s->is_listed = SYNC_ARRAY(&r->arena, s->is_listed, s->coordinators.count);
+    struct kp_list_groups_request q = {0};
+    kp_tag_add_flag(&q.unknown_tags, KP_TAG_MIRROR, &r->arena);
     for (size_t i = 0; !here && i < r->brokers_count; i++)
-        sync__send(t, t->source, r->brokers[i], &list, NULL, &r->brokers[i]);
+        sync__send(t, t->source, r->brokers[i], &list, &q, &r->brokers[i]);
     for (const struct image_broker *b = NULL; here && (b = image_broker_next(r->image, b));)
         if (!b->fenced)
-            sync__send(t, t->local, b->id, &list, NULL, arena_dup(&r->arena, &b->id, sizeof b->id));
-    t->next = read_batch;
+            sync__send(t, t->local, b->id, &list, &q, arena_dup(&r->arena, &b->id, sizeof b->id));
+    t->next = check_list;
 }

@@ -55,6 +55,9 @@ struct offset_snapshot {
     struct hmap topics;  // struct snapshot_topic by name
     struct synced_group *groups;
     struct sync_names unmatched; // groups
+    // While the groups are listed, for each partition of __consumer_offsets. In the round's arena.
+    struct broker_list coordinators; // its leader, as the round knows it
+    bool *is_listed;                 // some broker has listed its groups
 
     struct leftover_search *search; // of mirror_sync_leftovers.c, while it runs
     struct sync_texts leftovers;    // its findings, as lines of what is not copied

@@ -3,6 +3,7 @@
 #ifndef KRAFT_SERVER_MIRROR_SYNC_PRIV_H
 #define KRAFT_SERVER_MIRROR_SYNC_PRIV_H
 
+#include "core/base/broker_list.h"
 #include "core/base/hmap.h"
 #include "core/metadata/mirror/mirror_switches.h"
 #include "core/protocol/gen/apis.h"
@@ -66,6 +67,8 @@ struct sync_round {
     struct slice cluster; // the source's id
     broker_id *brokers;   // of the source
     size_t brokers_count;
+    struct broker_list
+        coordinators;           // the source's leader of each partition of __consumer_offsets, if it tells
     struct sync_topic **topics; // sorted by name
     size_t topics_count;
     struct hmap by_name;

@@ -84,8 +84,21 @@ static void add_own_topics(struct sync_task *t)
     }
 }
 
+static void take_coordinators(struct sync_round *r, const listed_topic *in)
+{
+    r->coordinators = broker_list_create(&r->arena, in->partitions_count);
+    while (r->coordinators.count < in->partitions_count)
+        r->coordinators.ids[r->coordinators.count++] = LEADER_NONE;
+    for (int32_t i = 0; i < in->partitions_count; i++)
+        if (in->partitions[i].partition_index >= 0 &&
+            in->partitions[i].partition_index < in->partitions_count)
+            r->coordinators.ids[in->partitions[i].partition_index] = in->partitions[i].leader_id;
+}
+
 static void add_source_topic(struct sync_task *t, const listed_topic *in)
 {
+    if (slice_equal_str(in->name, TOPIC_CONSUMER_OFFSETS))
+        take_coordinators(&t->round, in);
     if (in->is_internal || topic_name_check(in->name) || sync_topic_is_internal(in->name))
         return;
     struct sync_topic *topic = hmap_get(&t->round.by_name, in->name);

@@ -3,6 +3,7 @@
 #include "core/group/group.h"
 #include "core/protocol/gen/list_groups_request.h"
 #include "core/protocol/gen/list_groups_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/server/api/api.h"
 #include "core/server/coordinator/coordinator.h"
 
@@ -23,6 +24,16 @@ static int16_t run(struct shard *s, struct shard_call *call, void *state, int32_
     return KE_NONE;
 }
 
+static void tell_listed_partitions(struct request *rq, const struct coordinator_item *items,
+                                   struct kp_list_groups_response *out)
+{
+    const struct listing *l = rq->state;
+    uint8_t *listed = arena_alloc(&rq->arena, (size_t)l->count + 1);
+    for (int32_t i = 0; i < l->count; i++)
+        listed[i] = items[i].error == KE_NONE;
+    kp_tag_add(&out->unknown_tags, KP_TAG_LISTED_PARTITIONS, slice_of(listed, (size_t)l->count), &rq->arena);
+}
+
 // A shard that is still loading fails the request, because a partial list would look complete.
 static void reply(struct request *rq, const struct coordinator_item *items)
 {
@@ -38,6 +49,8 @@ static void reply(struct request *rq, const struct coordinator_item *items)
     for (int32_t i = 0; i < l->count && out.error_code == KE_NONE; i++)
         for (int32_t j = 0; j < l->parts[i].groups_count; j++)
             out.groups[out.groups_count++] = l->parts[i].groups[j];
+    if (kp_tag_has(&l->in->unknown_tags, KP_TAG_MIRROR))
+        tell_listed_partitions(rq, items, &out);
     REQUEST_REPLY(rq, list_groups_response, &out);
 }
 
