@@ -48,15 +48,16 @@ static bool survives_compaction(struct replay *r, log_offset at)
     return true;
 }
 
-static bool recall_from_file(struct replay *r)
+static int recall_from_file(struct replay *r)
 {
     char *data;
     size_t len;
-    if (plog__read_file(r->log, PRODUCER_BATCHES_NAME, &data, &len, NULL) != 0)
-        return false;
-    bool good = producer_batches_merge(r->states, slice_of(data, len));
+    int rc = plog__read_file(r->log, PRODUCER_BATCHES_NAME, &data, &len, NULL);
+    if (rc)
+        return rc;
+    rc = producer_batches_merge(r->states, slice_of(data, len)) ? 0 : ERR_CORRUPT;
     mem_free(data);
-    return good;
+    return rc;
 }
 
 // The oldest of the newest closed segments that hold up to segment.bytes together. A quiet log rolls by time,
@@ -97,12 +98,18 @@ static void recall_from_segments(struct replay *r, log_offset at)
 }
 
 // Without the file of recent batches, the recent segments have most of them: a power cut may tear the file
-// just after a roll. Reading those is not worth it for a directory that never had the file.
-// False: the replay is to begin at the active segment's base.
+// just after a roll. Reading those is not worth it for a directory that never had the file, as one from
+// Kafka. That has no `checksums` either, not even a torn one. False: the replay is to begin at the active
+// segment's base.
 static bool recall_batches(struct replay *r, log_offset at)
 {
     const struct log_loaded *l = r->log->loaded;
-    if (producer_states_count(r->states) == 0 || recall_from_file(r) || !l->checksums.found || l->count == 0)
+    if (producer_states_count(r->states) == 0)
+        return true;
+    int rc = recall_from_file(r);
+    bool never_had_file =
+        rc == ERR_NOTFOUND && !l->checksums.found && l->checksums.written == CHECKSUM_UNKNOWN;
+    if (rc == 0 || never_had_file || l->count == 0)
         return true;
     log_offset active_base = plog__active(r->log)->base;
     if (at > active_base)

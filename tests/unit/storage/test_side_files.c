@@ -632,6 +632,21 @@ static void without_their_file_the_batches_of_several_small_segments_are_recogni
     }
 }
 
+static void the_batches_are_recognized_if_a_power_cut_has_torn_their_file_and_the_checksums(void **state)
+{
+    struct world w;
+    world_init(&w, false);
+    for (int i = 0; i < 6; i++)
+        write_as(&w, IDEMPOTENT);
+    roll(&w);
+    stop(&w, false);
+    put_file(&w, DIR "/producer-batches", SLICE_LIT(""));
+    put_file(&w, DIR "/checksums", SLICE_LIT(""));
+    start(&w);
+    assert_int_equal(recognized_retries(&w), PRODUCER_BATCHES);
+    world_fini(&w);
+}
+
 static void the_batches_are_recognized_if_a_full_disk_has_left_their_file_outdated(void **state)
 {
     for (int run = 0; run < 2 * 5; run++) {
@@ -998,6 +1013,7 @@ TEST_GROUP("side_files")
         cmocka_unit_test(restarts_do_not_prolong_the_life_of_a_silent_producer),
         cmocka_unit_test(without_their_file_the_batches_of_two_segments_are_recognized),
         cmocka_unit_test(without_their_file_the_batches_of_several_small_segments_are_recognized),
+        cmocka_unit_test(the_batches_are_recognized_if_a_power_cut_has_torn_their_file_and_the_checksums),
         cmocka_unit_test(the_batches_are_recognized_if_a_full_disk_has_left_their_file_outdated),
         cmocka_unit_test(recovery_reopens_no_transaction_whose_marker_is_gone),
         cmocka_unit_test(an_uncompacted_copy_of_a_segment_exposes_no_aborted_record),
