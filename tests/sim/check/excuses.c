@@ -122,7 +122,9 @@ const struct excuse_row excuse_table[EXCUSES] = {
     [EXCUSE_LATE_EVENT] =
         {
             .name = "late-event",
-            .cause = "a trim goes ahead three seconds before a controller has stored it",
+            .cause =
+                "a trim goes ahead three seconds before a controller has stored it, or one second before "
+                "that if the brokers with its segments restart meanwhile",
             .scope = "that partition of that event",
             .ends = "with that event",
             .row = "A trim while no controller answers",

@@ -35,8 +35,9 @@
 #define RECORDS 3        // of a batch
 #define VALUE_BYTES 120
 #define ANSWER_MS 3000
-#define RETRY_MS 5000 // of a creation or deletion
-#define EVENTS_MAX 32 // that have not ended
+#define RETRY_MS 5000      // of a creation or deletion
+#define UNRECORDED_MS 1000 // an event that comes so long after its trim was not awaited by the leader
+#define EVENTS_MAX 32      // that have not ended
 
 struct written_partition {
     uint64_t values[OFFSETS_MAX]; // how the acknowledged records begin; 0: not known
@@ -53,8 +54,9 @@ struct written_partition {
 
 struct followed_partition {
     struct removed_ranges ranges;
-    uint32_t witnesses; // in sync whenever those grew, and unharmed since; bits by id
-    enum excuse excuse; // whatever the witnesses
+    uint32_t witnesses;     // in sync whenever those grew, and unharmed since; bits by id
+    enum excuse excuse;     // whatever the witnesses
+    uint64_t unrecorded_ms; // when a trim of the latest range went ahead without its event; 0: none did
 };
 
 struct followed_event {
@@ -73,6 +75,9 @@ struct trim_user {
     struct uuid checked_id; // of the new topic that is being read; zero none
     struct uuid lossy_id; // of the last new topic that had a loss, which may be accepted before its undo ends
     uint64_t looked_ms;
+    struct {
+        uint64_t life, down_ms; // at the last look; the last look that found it down or started anew
+    } nodes[PLAN_NODES_MAX];
     bool is_synced;         // each write of the topic so far
     bool has_lost_an_event; // before its undo
     bool has_new_topic;
@@ -178,6 +183,8 @@ static void follow_partition(struct trim_user *u, struct followed_event *f, part
         p->excuse = EXCUSE_LATE_EVENT;
     else if (is_trim && gone_ms != 0 && u->partitions[i].lowered_ms >= gone_ms)
         p->excuse = EXCUSE_TWO_ENTRIES;
+    if (has_grown && was_trimmed && gone_ms != 0 && now - gone_ms > UNRECORDED_MS)
+        p->unrecorded_ms = gone_ms;
     if (has_grown || removed_ranges_are_open(&p->ranges))
         p->witnesses &= unchanged_in_sync(before, image, u->topic_id, i);
     p->witnesses &= unharmed(u, f);
@@ -321,6 +328,27 @@ static void see_log_starts(struct trim_user *u)
     u->looked_ms = client_now_ms(u->client);
 }
 
+// Segments that left a log before their event are kept only when their grace ends, and a start removes them.
+static void see_restarts(struct trim_user *u)
+{
+    uint64_t now = client_now_ms(u->client);
+    for (unsigned i = 0; i < sim_cluster_count(u->sim->cluster); i++) {
+        const struct sim_node *n = sim_cluster_node(u->sim->cluster, i);
+        if (!n->running || n->life != u->nodes[i].life)
+            u->nodes[i].down_ms = now;
+        u->nodes[i].life = n->life;
+        for (struct followed_event *f = u->followed; f < u->followed + EVENTS_MAX; f++) {
+            for (struct followed_partition *p = f->partitions; p < f->partitions + PARTITIONS; p++) {
+                if (f->id == 0 || p->unrecorded_ms == 0 || u->nodes[i].down_ms < p->unrecorded_ms ||
+                    now > f->grown_ms + REMOVED_GRACE_MS || !(p->witnesses & 1U << n->id))
+                    continue;
+                p->witnesses &= ~(1U << n->id);
+                p->excuse = p->witnesses == 0 ? EXCUSE_LATE_EVENT : p->excuse;
+            }
+        }
+    }
+}
+
 static void look(struct trim_user *u)
 {
     struct sim_reference *r = sim_checks_reference(u->sim->checks);
@@ -348,6 +376,7 @@ static void look(struct trim_user *u)
             u->checked_id = UUID_ZERO;
         arena_fini(&arena);
     }
+    see_restarts(u);
 }
 
 // ---- requests ---------------------------------------------------------------------------------------------
