@@ -9,6 +9,7 @@
 #include "core/server/partition/partition_follow.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_priv.h"
+#include "core/server/partition/tier/partition_tier.h"
 #include "storage/log/log_reach.h"
 
 static struct truncation_facts gather_facts(struct partition *p, const struct follower_action *a)
@@ -105,6 +106,13 @@ static void report_resync(struct partition *p, const struct follower_action *a, 
                  a->full_resync);
 }
 
+static bool is_cut_off_by_tier(const struct partition *p)
+{
+    const struct remote_head *head = partition_head_locked(p);
+    return head != NULL && partition_fit_locked(p, head) == REMOTE_CUT_OFF &&
+           partition_restart_locked(p) == REMOTE_RESTART_REQUIRED;
+}
+
 // Once committed records are cut off, nothing in the log tells that they were there. A crash just after the
 // cut would then hide the loss from the controller. So the lost offsets are stored first, and reach the disk
 // with the cutoff files. They are reported only after the cut, and deleted again if the cut is given up.
@@ -121,6 +129,10 @@ int partition_truncate_locked(struct partition *p, const struct follower_positio
     if (plan.step == TRUNCATION_CUT && plan.cutoff == TRUNCATION_SAVES_FOR_MIRROR &&
         partition_mirror_awaits_tier_locked(p))
         return err_set(why, ERR_AGAIN, "this broker has yet to learn that a failback has cut the tier");
+    // The new head may have come while the fetch was under way. A cut in front of the local log would then
+    // leave out the records from the tier's new end up to the cut, which this replica had left to the store.
+    if (plan.step == TRUNCATION_CUT && is_cut_off_by_tier(p))
+        return err_set(why, ERR_AGAIN, "the log must restart at the new end of its tier");
     bool sets_aside = plan.step == TRUNCATION_SET_ASIDE;
     if (plan.lost_from >= 0)
         partition_store_removal_locked(p, sets_aside ? REPORT_EMPTIED : REPORT_TRUNCATED, plan.lost_from,
