@@ -11,6 +11,8 @@
 
 #define AGAIN_MS 3000    // before a command for the same node is repeated
 #define PATIENCE_MS 5000 // with nothing else left to do, before the operator risks records
+#define LOW_PERCENT 10   // of a disk that is free
+#define LARGE_DISK_BYTES (4ULL << 30)
 
 static const struct image *image_of(struct run *r)
 {
@@ -147,6 +149,18 @@ static void set_clocks(struct run *r, const struct problem_subject *s)
     }
 }
 
+// A fast producer can fill the smallest disk of an uneven plan. A warning about any other disk must end by
+// itself.
+static void enlarge_disk(struct run *r, const struct problem_subject *s)
+{
+    struct sim_node *n = sim_broker(&r->sim, s->node);
+    if (r->sim.plan->uneven && r->sim.quiet &&
+        vfs_faulty_free_percent(world_host_disk(n->host)) < LOW_PERCENT) {
+        sim_trace(&r->sim, "advice", "n%u gets a larger disk", n->index);
+        vfs_faulty_set_size(world_host_disk(n->host), LARGE_DISK_BYTES, 0);
+    }
+}
+
 static void remove_throttle(struct run *r, const struct problem_subject *s)
 {
     sim_load_configure(r->sim.load, NULL, s->node, "follower.replication.throttled.rate", NULL);
@@ -179,6 +193,7 @@ static const struct {
     [PROBLEM_RESTORE_SET_ASIDE] = {"kraft-admin accept", confirm_restores},
     [PROBLEM_RESTORE_UNCONFIRMED] = {"kraft-admin accept", confirm_restores},
     [PROBLEM_LOG_DIR_OFFLINE] = {"log-dirs retry", retry_dirs},
+    [PROBLEM_LOG_DIR_LOW] = {"enlarge the disk", enlarge_disk},
     [PROBLEM_JOURNAL_NOT_REPLAYED] = {"when the broker restarts", restart_after_damage},
     [PROBLEM_BROKER_DOWN] = {"start the broker", start_node},
     [PROBLEM_BROKER_UNREACHABLE] = {"check that the broker's process runs", start_node},

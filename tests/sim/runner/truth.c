@@ -575,8 +575,9 @@ bool run_truth_is_due(struct run *r, const struct finding *f)
     case PROBLEM_RECORDS_LOST:
     case PROBLEM_RESTORE_SET_ASIDE:
     case PROBLEM_RESTORE_UNCONFIRMED:
-    case PROBLEM_JOURNAL_NOT_REPLAYED: // advice.c looks for its cause
-    case PROBLEM_MIRROR_STOPPED:       // mirror_advice.c compares these two with both sites
+    case PROBLEM_LOG_DIR_LOW: // advice.c looks for the causes of these two
+    case PROBLEM_JOURNAL_NOT_REPLAYED:
+    case PROBLEM_MIRROR_STOPPED: // mirror_advice.c compares these two with both sites
     case PROBLEM_MIRROR_SYNC:
         return true;
     case PROBLEM_AUTOPILOT_PAUSED: // by cancelling its plan
