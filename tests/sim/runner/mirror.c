@@ -117,7 +117,6 @@ bool operator_ask(struct operator_state *o, struct sim *s, enum mirror_action ac
 
 bool operator_force(struct operator_state *o, struct sim *s)
 {
-
     o->shared.planned = -1;
     return operator_ask(o, s, MIRROR_FORCE);
 }
@@ -161,6 +160,13 @@ static bool drill(struct operator_state *o)
     return run_now_ms(o->sites[0]) >= o->since_ms + o->step->for_ms;
 }
 
+// -1: the site has no mirror.
+static int64_t mirror_id_of(const struct sim *s)
+{
+    struct mirror m;
+    return mirror_find(sim_committed(s), slice_str(s->mirror->name[s->site]), &m) ? m.id : -1;
+}
+
 static bool promote(struct operator_state *o)
 {
     struct sim_mirror *m = &o->shared;
@@ -170,6 +176,7 @@ static bool promote(struct operator_state *o)
         if (o->step->b)
             m->writers[o->source->site] = WRITERS_ALL;
         m->copying = false;
+        o->promoted_id = mirror_id_of(o->copy);
         return true;
     }
     if (is_in_drill(o->copy)) // its request has taken effect twice
@@ -274,6 +281,7 @@ static void begin_step(struct operator_state *o)
         if (e->kind != PLAN_MIRROR || !fits(m, e->a))
             continue;
         o->step = e;
+        o->promoted_id = 0;
         o->goal = goals[e->a];
         o->copy = &o->sites[m->copy == 1]->sim;
         o->source = o->copy->peer;
@@ -296,6 +304,12 @@ static void on_look(struct run *r, void *data, uint64_t number)
         sim_load_alter_mirror(o->sites[o->shared.copy]->sim.load, MIRROR_DISCARD, false);
     if (!o->step && o->shared.copying && operator_state_of(&o->sites[o->shared.copy]->sim) == MIRROR_PAUSED)
         sim_load_alter_mirror(o->sites[o->shared.copy]->sim.load, MIRROR_RESUME, false);
+    // So may a creation, which then replaces the promoted mirror of its name.
+    if (!o->step && !o->shared.copying && o->promoted_id > 0 && mirror_id_of(o->copy) > o->promoted_id &&
+        operator_state_of(o->copy) != MIRROR_PROMOTED) {
+        o->shared.planned = -1;
+        sim_load_alter_mirror(o->copy->load, MIRROR_FORCE, false);
+    }
     run_after(r, LOOK_MS, on_look, o, 0);
 }
 

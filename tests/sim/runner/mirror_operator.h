@@ -45,6 +45,7 @@ struct operator_state {
     uint64_t since_ms, asked_ms[2]; // of the goal; on each site
     struct reversal reversal;
     bool source_was_forced; // such a request may take effect much later
+    int64_t promoted_id;    // of the mirror that the last step has promoted; 0 none
     char open[160];         // answer of run_mirror_open
 };
 
