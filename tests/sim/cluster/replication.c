@@ -3,8 +3,19 @@
 #include "core/controller/moves/controller_moves.h"
 #include "core/metadata/image.h"
 #include "core/metadata/private_state.h"
+#include "core/server/partition/tier/partition_tier.h"
 #include "tests/sim/cluster/cluster_priv.h"
 #include "tests/sim/cluster/replica.h"
+
+// After a recovery, such a leader refuses its followers while they still count as in sync.
+static bool awaits_store(const struct partition *leader)
+{
+    struct mutex *lock = (struct mutex *)(uintptr_t)&leader->lock;
+    mutex_lock(lock);
+    bool awaits = leader->tier != NULL && partition_awaits_claim_locked(leader);
+    mutex_unlock(lock);
+    return awaits;
+}
 
 static const char *partition_unwell(const struct sim *s, const struct image_topic *t, partition_id index)
 {
@@ -25,7 +36,7 @@ static const char *partition_unwell(const struct sim *s, const struct image_topi
             (r->state.log_end != leader->state.log_end || r->state.high_watermark != r->state.log_end))
             return "has a replica whose log end or high watermark lags although nobody writes";
     }
-    return NULL;
+    return leader && awaits_store(leader) ? "has a leader that has yet to claim its tier" : NULL;
 }
 
 // The state is the first field of the status; plan_store.h cannot be included beside the simulator's plan.h.
