@@ -211,8 +211,10 @@ log_offset disk_log_agrees_until(const struct sim_node *n, const struct ledger_p
     char dir[300];
     struct segments all = list_segments(n, p, dir, sizeof dir);
     struct walk w = {.p = p, .has_gaps = has_gaps, .skips_rot = skips_rot, .next = start};
+    // A trim without an answer may have reached only this replica.
+    log_offset owed = p->deleted_to > p->committed_start ? p->deleted_to : p->committed_start;
     if (all.count > 0 && all.bases[0] > start)
-        w.next = all.bases[0] < p->committed_start ? all.bases[0] : p->committed_start;
+        w.next = all.bases[0] < owed ? all.bases[0] : owed;
     w.next = w.next > start ? w.next : start;
     for (size_t i = 0; i < all.count; i++) {
         if (i + 1 < all.count && all.bases[i + 1] <= start)
