@@ -27,7 +27,10 @@ static void remove_from_table(struct replica_manager *m, struct partition *p)
 // this broker was cut off may still be needed; if it is not, the autopilot deletes it later.
 static const char *why_stray(const struct applying *a, const struct delta_partition *d)
 {
-    if (generation_of(a->delta->from) != generation_of(a->image)) {
+    // The first image after a recovery may also bring a deletion. Its undo would not find a stray, and would
+    // begin with an empty log. So a log that the deletion counts on is kept for that.
+    if (generation_of(a->delta->from) != generation_of(a->image) &&
+        replica_keeping_of(a, topic_id(d->topic), d->index).event < 0) {
         return "log is not in the recovered metadata, kept aside as stray";
     }
     if (d->after == NULL || autopilot_mode(a->image) == AUTOPILOT_ADVISE) {
