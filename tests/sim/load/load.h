@@ -33,6 +33,8 @@ void sim_load_configure(struct sim_load *l, const char *topic, int32_t broker, c
 void sim_load_alter_autopilot(struct sim_load *l, int action);
 void sim_load_confirm_losses(struct sim_load *l, const char *topic, log_offset up_to_id);
 void sim_load_confirm_restores(struct sim_load *l, const char *topic, log_offset up_to_id);
+void sim_load_delete_records(struct sim_load *l, const char *topic, struct uuid id,
+                             log_offset before); // partition 0
 void sim_load_demote(struct sim_load *l, int32_t broker, bool ends);
 void sim_load_retry_log_dirs(struct sim_load *l, int32_t broker);
 void sim_load_delete_topic(struct sim_load *l, const char *topic);

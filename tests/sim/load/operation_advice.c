@@ -82,6 +82,16 @@ void sim_load_confirm_restores(struct sim_load *l, const char *topic, log_offset
         op->admin.offset = up_to_id;
 }
 
+void sim_load_delete_records(struct sim_load *l, const char *topic, struct uuid id, log_offset before)
+{
+    struct operation *op = add_once(l, ADMIN_RECORDS, topic, "");
+    if (op) {
+        op->admin.topic_id = id;
+        op->admin.partition = 0;
+        op->admin.offset = before;
+    }
+}
+
 static int restores_confirmed(struct operation *op, const void *answer)
 {
     return ((const struct kp_confirm_restores_response *)answer)->error_code;

@@ -4,9 +4,11 @@
 #include "core/base/assert.h"
 #include "core/controller/loss/losses.h"
 #include "core/record/batch.h"
+#include "core/server/partition/tier/partition_tier.h"
 #include "storage/format/clean_mark.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/log/log_files.h"
+#include "storage/log/tier/log_prefix.h"
 #include "tests/sim/check/disk_log.h"
 #include "tests/sim/check/reference.h"
 #include "tests/sim/check/remote_log.h"
@@ -494,10 +496,28 @@ void run_copies_check_replicas(struct run *r)
     }
 }
 
+// An undeclared copy may bring the remote prefix of another topic along. Its broker then uploads nothing, and
+// advises to give up the offsets in front of the files.
+static void give_up_foreign_prefix(struct run *r)
+{
+    const struct sim_copies *book = &r->copies->book;
+    const struct image_topic *t = topic_of(r);
+    broker_id id =
+        t && book->may_pass_for_own && book->restored > 0 ? topic_partition(t, 0)->leader : LEADER_NONE;
+    const struct partition *leader =
+        id == LEADER_NONE ? NULL : sim_node_replica(sim_broker(&r->sim, id), topic_id(t), 0);
+    if (leader && leader->tier && leader->tier->head.objects == 0 && leader->log &&
+        plog_has_prefix(leader->log) && leader->state.log_start < book->owed[0].offset &&
+        sim_excused(&r->sim, EXCUSE_UNDECLARED_COPY))
+        sim_load_delete_records(r->sim.load, PLAN_COPY_TOPIC_NAME, topic_id(t), book->owed[0].offset);
+}
+
 void run_copies_accept(struct run *r)
 {
-    if (r->sim.counts[PLAN_COPY] > 0)
-        sim_load_confirm_restores(r->sim.load, PLAN_COPY_TOPIC_NAME, image_offset(committed(r)));
+    if (r->sim.counts[PLAN_COPY] == 0)
+        return;
+    sim_load_confirm_restores(r->sim.load, PLAN_COPY_TOPIC_NAME, image_offset(committed(r)));
+    give_up_foreign_prefix(r);
 }
 
 bool run_copies_have_replaced(const struct run *r, const struct ledger_partition *p)
