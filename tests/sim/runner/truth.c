@@ -272,12 +272,28 @@ static void note_node(struct run *r, const struct sim_note *n)
         note_possible_losses(r, n->node);
 }
 
+// A confirmation covers only what was listed when it was sent, and an election may have come in between.
+static bool has_later_loss(struct run *r, const struct ledger_partition *p, log_offset confirmed)
+{
+    struct arena arena;
+    arena_init(&arena);
+    int32_t count = 0;
+    const struct record_loss *losses = losses_list(sim_committed(&r->sim), &arena, &count);
+    bool found = false;
+    for (const struct record_loss *loss = losses; loss < losses + count; loss++)
+        found |= uuid_equal(loss->topic_id, p->topic_id) && loss->partition == p->partition &&
+                 loss->id > confirmed;
+    arena_fini(&arena);
+    return found;
+}
+
 static void note_confirmed(struct run *r, const struct sim_admin *a)
 {
     struct sim_ledger *l = sim_checks_ledger(r->sim.checks);
     for (size_t i = 0; i < sim_ledger_count(l); i++) {
         struct ledger_partition *p = sim_ledger_at(l, i);
-        if (strcmp(p->topic, a->topic) == 0 && p->replicas.leader >= 0 && p->possible_loss_at <= a->offset) {
+        if (strcmp(p->topic, a->topic) == 0 && p->replicas.leader >= 0 && p->possible_loss_at <= a->offset &&
+            !has_later_loss(r, p, a->offset)) {
             p->was_leaderless = false;
             p->possible_loss_at = 0;
         }
