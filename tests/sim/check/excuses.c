@@ -464,6 +464,15 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .ends = "after kraft.election.recovery.wait.ms",
             .row = "After a power cut with synced writes, only one",
         },
+    [EXCUSE_SESSION_RENEWED] =
+        {
+            .name = "session-renewed",
+            .cause = "the operator moves the quorum's leader while a new process waits for the session of "
+                     "its broker's former one",
+            .scope = "the clients that wait meanwhile",
+            .ends = "20 seconds after the last such move",
+            .row = "A broker returns at once with an empty disk",
+        },
     [EXCUSE_DISK_STOPS_NODE] =
         {
             .name = "disk-stops-node",

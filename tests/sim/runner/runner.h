@@ -116,10 +116,11 @@ struct run_voters {
 };
 
 struct run_service {
-    mono_us looked_us; // the last tick
-    uint64_t faulty;   // nodes then, as bits by index
-    mono_us quorum_us; // since when a majority of the voters has had no fault
-    bool is_repaired;  // the operator is through with what the faults have left
+    mono_us looked_us;  // the last tick
+    uint64_t faulty;    // nodes then, as bits by index
+    mono_us quorum_us;  // since when a majority of the voters has had no fault
+    mono_us renewed_us; // when a change of controller has last renewed the session of a replaced process
+    bool is_repaired;   // the operator is through with what the faults have left
 };
 
 struct run_slow {

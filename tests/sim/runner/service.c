@@ -6,6 +6,7 @@
 // that time. It does not matter who leads, who is fenced or demoted, or what `health` lists.
 #include <stdlib.h>
 #include "core/metadata/min_isr.h"
+#include "core/server/server_priv.h"
 #include "raft/quorum.h"
 #include "tests/sim/check/ledger.h"
 #include "tests/sim/check/mirror_pair.h"
@@ -140,6 +141,19 @@ void run_service_tick(struct run *r)
     r->service.looked_us = now;
 }
 
+// Its address answers, so only the end of its session tells that the registered process is gone.
+static bool has_replaced_process(struct run *r)
+{
+    const struct image *image = sim_committed(&r->sim);
+    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b)) != NULL;) {
+        const struct sim_node *n = sim_broker(&r->sim, b->id);
+        if (n && !b->fenced && n->server && n->server->lifecycle &&
+            !uuid_equal(broker_lifecycle_incarnation(n->server->lifecycle), b->incarnation))
+            return true;
+    }
+    return false;
+}
+
 // A fault may be over before the next tick.
 void run_service_note(struct run *r, const struct sim_note *n)
 {
@@ -147,6 +161,8 @@ void run_service_note(struct run *r, const struct sim_note *n)
     enum plan_kind k = n->kind == NOTE_FAULT ? n->event->kind : PLAN_KINDS_COUNT;
     if (!n->node || k == PLAN_NO_LOOKUPS)
         return;
+    if (k == PLAN_LEADER_MOVE && has_replaced_process(r))
+        r->service.renewed_us = world_now(r->sim.world);
     if (n->kind == NOTE_NODE_UP || n->kind == NOTE_NODE_DOWN || plan_kind_is_fault(k))
         run_node_of(r, n->node)->faulty_us = world_now(r->sim.world);
     if (k == PLAN_UNREGISTER || k == PLAN_CLONE || k == PLAN_RESTORE_OLD)
@@ -227,6 +243,9 @@ void run_service_waiting(struct run *r, const struct sim_note *n)
         n->effort->since_us = now;
     else if (now >= since + patience && now < awaited + patience && sim_excused(&r->sim, EXCUSE_SECOND_LOG))
         n->effort->since_us = awaited;
+    else if (now >= since + patience && now < r->service.renewed_us + patience &&
+             sim_excused(&r->sim, EXCUSE_SESSION_RENEWED))
+        n->effort->since_us = r->service.renewed_us;
     else if (now >= since + patience &&
              !run_was_blocked(r, n, later(since, n->effort->since_us) + patience) &&
              !(needs_coordinators && run_slow_is_in_grace(r) && sim_excused(&r->sim, EXCUSE_NOT_YET_DEMOTED)))
