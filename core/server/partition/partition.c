@@ -600,6 +600,11 @@ int16_t partition_delete_records(struct partition *p, log_offset offset, log_off
 {
     mutex_lock(&p->lock);
     int16_t error = partition_check_locked(p, -1, WORK_LEAD);
+    // A trim waits for the controller after its logs were loaded, and this replica may have come meanwhile.
+    // A load would block the data loop, so the client has to ask again.
+    if (error == KE_NONE && partition_needs_load(p) && plog_is_idle(p->log)) {
+        error = KE_NOT_LEADER_OR_FOLLOWER;
+    }
     // A lost range blocks the followers, so the high watermark may never reach its end.
     bool gives_up = error == KE_NONE && partition_ends_lost_range_locked(p, offset);
     if (error == KE_NONE && !p->rules->log->cleanup_delete && !gives_up) {
