@@ -50,6 +50,14 @@ struct job {
     uint64_t value; // in the log
 };
 
+// The members of a standby's group, after their workers have stopped. The mirror sets no start beside
+// members.
+enum old_members {
+    MEMBERS_GONE,
+    MEMBERS_REMOVED,  // by a coordinator that may not have stored that
+    MEMBERS_RELOADED, // another has taken over since
+};
+
 struct jobs {
     struct sim *sim;
     struct job *list[PLAN_TXN_PARTITIONS]; // by offset
@@ -58,6 +66,8 @@ struct jobs {
     log_offset start[PLAN_TXN_PARTITIONS];     // of the group, as last described
     log_offset inherited[PLAN_TXN_PARTITIONS]; // the other site's, if a planned switch has begun this era
     uint64_t era;                              // the present or last one
+    enum old_members old_members;              // since that era has ended
+    bool began_with_members;                   // that era may have
     bool is_drill;
     bool finished;
 };
@@ -210,6 +220,8 @@ static void begin_era(struct jobs *all, uint64_t era)
         mirror_pair_named(all->sim, PLAN_TXN_TOPIC_NAME, 0, &own) ? own.origin.promotion : PROMOTION_NONE;
     bool was_drill = all->is_drill;
     all->is_drill = promotion == PROMOTION_DRILL;
+    all->began_with_members = all->old_members == MEMBERS_RELOADED;
+    all->old_members = MEMBERS_GONE;
     memset(all->start, 0, sizeof all->start);
     memset(all->inherited, 0, sizeof all->inherited);
     if (promotion == PROMOTION_PLANNED && all->sim->mirror->fenced)
@@ -260,7 +272,8 @@ static void check_other_eras(const struct jobs *all, const struct job *j, const 
     const struct jobs *peer = peer_of(all);
     if (e->offset < all->inherited[e->partition] &&
         !((has_lost_share_state(s) || has_lost_share_state(s->peer)) &&
-          sim_excused(s, EXCUSE_SHARE_GROUP_FORGETS)))
+          sim_excused(s, EXCUSE_SHARE_GROUP_FORGETS)) &&
+        !(all->began_with_members && sim_excused(s, EXCUSE_MEMBERS_ON_STANDBY)))
         fail(all, STAYS_ACCEPTED, e->partition, e->offset,
              "was delivered although the group's start had passed it before a planned switch");
     if (may_have_accepted(j->earlier, e->value) ||
@@ -428,9 +441,21 @@ static void changed(void *state, struct sim_node *n, unsigned what)
         begin_era(all, era);
 }
 
+static void follow_old_members(struct jobs *all, const char *line)
+{
+    if (strstr(line, "member removed group=" SIM_SHARE_GROUP " ") && sim_share_era(all->sim) == 0)
+        all->old_members = MEMBERS_REMOVED;
+    else if (all->old_members == MEMBERS_REMOVED && strstr(line, "group: coordinator loaded"))
+        all->old_members = MEMBERS_RELOADED;
+    else if (strstr(line, "share group offsets reset"))
+        all->old_members = MEMBERS_GONE;
+}
+
 static void note(void *state, const struct sim_note *n)
 {
     struct jobs *all = state;
+    if (n->kind == NOTE_LOG && all->sim->mirror)
+        follow_old_members(all, n->text);
     if (n->kind != NOTE_SHARE)
         return;
     const struct sim_share *e = n->share;

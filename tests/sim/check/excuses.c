@@ -338,6 +338,15 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .ends = "with that delivery",
             .row = "A share group moves to the other site",
         },
+    [EXCUSE_MEMBERS_ON_STANDBY] =
+        {
+            .name = "members-on-standby",
+            .cause = "a standby's coordinator changes after it has removed a share group's members, and the "
+                     "mirror sets no start before the promotion",
+            .scope = "that the group gets records again from below the source's start",
+            .ends = "with the next promotion",
+            .row = "A group has members on the standby",
+        },
     [EXCUSE_SHARED_PRODUCER_ID] =
         {
             .name = "shared-producer-id",
