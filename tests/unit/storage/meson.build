@@ -30,6 +30,7 @@ groups = [
   'prefix',
   'producer_state',
   'read',
+  'recent_batches',
   'recovery',
   'remote_formats',
   'retention',
