@@ -155,7 +155,7 @@ BUGS = [
     Bug('producer-expires-by-its-timestamps', 'storage/format/producer_state.c', 's->e.silent_since <= until', 's->e.last_timestamp <= until',
         'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 12000 --fault pause,reset,cut --seeds 20'),
     Bug('restart-renews-silent-producers', 'storage/format/producer_batches.c', 'at = encode_silence(at, e);', '(void)encode_silence;',
-        'tests/unit/storage/test_storage side_files'),
+        'tests/unit/storage/test_storage recent_batches'),
     Bug('second-batch-overtakes-at-new-leader', 'core/server/partition/partition_append.c', 's->p->state.epoch == 0 ||', 'true ||', BACKFILLS),
     Bug('retry-is-stored-again', 'core/server/partition/partition_append.c', 'if (verdict == PRODUCER_OK) { return true; }',
         'if (verdict == PRODUCER_OK || verdict == PRODUCER_DUPLICATE) { return true; }', BROKER_DISK),
