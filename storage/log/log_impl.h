@@ -330,6 +330,9 @@ int plog__snapshot_write(struct partition_log *log, const struct producer_states
 void plog__snapshot_tried(struct partition_log *log, log_offset end, bool written);
 int plog__write_recent_batches(struct partition_log *log, const struct producer_states *states,
                                struct errmsg *msg);
+// Adds to `earlier`, the state at an offset below the log's end, the recent batches that a producer may still
+// send again, and encodes them for producer_batches_merge. The result is mem_alloc, or empty.
+struct slice plog__recent_batches_for(struct partition_log *log, struct producer_states *earlier);
 int plog__drop_recent_batches(const struct partition_log *log, struct errmsg *msg); // needs no lock
 bool plog__has_snapshot(const struct partition_log *log, log_offset offset);
 void plog__snapshots_distrust_above(struct partition_log *log,

@@ -237,6 +237,22 @@ int plog__write_recent_batches(struct partition_log *log, const struct producer_
     return rc == ERR_NOSPACE ? plog__drop_recent_batches(log, msg) : rc;
 }
 
+// The state at the log's end knows all of them, since a producer has at most PRODUCER_BATCHES in flight.
+struct slice plog__recent_batches_for(struct partition_log *log, struct producer_states *earlier)
+{
+    const struct producer_states *latest = log->loaded->producers;
+    for (unsigned i = 0; latest && i < producer_states_count(latest); i++)
+        producer_states_recall(earlier, producer_states_at(latest, i));
+    bool has_any = false;
+    for (unsigned i = 0; i < producer_states_count(earlier); i++)
+        has_any |= producer_states_at(earlier, i)->batches_count > 1;
+    uint8_t *bytes = NULL;
+    size_t len = 0;
+    if (has_any)
+        producer_batches_encode(earlier, &bytes, &len);
+    return slice_of(bytes, len);
+}
+
 int plog__snapshot_take(struct partition_log *log, log_offset end, struct errmsg *msg)
 {
     if (log->no_producers || end == 0)

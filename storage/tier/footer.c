@@ -7,6 +7,8 @@
 //      4 number of leader epochs; each: 4 epoch, 8 start offset
 //      4 number of aborted transactions; each: 8 producer id, 8 first offset, 8 offset of the marker
 //      4 bytes of the producer snapshot, then the snapshot (storage/format/producer_snapshot.c)
+//      4 bytes of the producers' recent batches, then those (storage/format/producer_batches.c). The field is
+//        left out if it would be empty, and releases before 0.7.0 neither write nor read it.
 #include "storage/tier/footer.h"
 
 #include "core/base/mem.h"
@@ -25,6 +27,7 @@ void remote_footer_fini(struct remote_footer *f)
     mem_free(f->epochs);
     mem_free(f->aborted);
     mem_free(f->producers);
+    mem_free(f->recent_batches);
     *f = (struct remote_footer){0};
 }
 
@@ -52,6 +55,8 @@ void remote_footer_encode(const struct remote_footer *f, struct strbuf *out)
         envelope_put64(out, f->aborted[i].last_offset);
     }
     envelope_put_bytes(out, slice_of(f->producers, f->producers_bytes));
+    if (f->recent_batches_bytes > 0)
+        envelope_put_bytes(out, slice_of(f->recent_batches, f->recent_batches_bytes));
     envelope_end(out);
 }
 
@@ -108,6 +113,13 @@ static void get_aborted(struct envelope *in, const struct remote_entry *segment,
     }
 }
 
+static uint8_t *get_copy(struct envelope *in, uint32_t *len)
+{
+    struct slice bytes = envelope_get_bytes(in);
+    *len = (uint32_t)bytes.len;
+    return bytes.len > 0 ? mem_dup(bytes.data, bytes.len) : NULL;
+}
+
 int remote_footer_decode(struct slice bytes, const struct remote_entry *segment, struct remote_footer *out,
                          struct errmsg *msg)
 {
@@ -121,9 +133,9 @@ int remote_footer_decode(struct slice bytes, const struct remote_entry *segment,
     get_chunks(&in, segment, out);
     get_epochs(&in, segment, out);
     get_aborted(&in, segment, out);
-    struct slice producers = envelope_get_bytes(&in);
-    out->producers = producers.len > 0 ? mem_dup(producers.data, producers.len) : NULL;
-    out->producers_bytes = (uint32_t)producers.len;
+    out->producers = get_copy(&in, &out->producers_bytes);
+    if (in.rest.len >= sizeof(uint32_t)) // anything shorter is padding
+        out->recent_batches = get_copy(&in, &out->recent_batches_bytes);
     if (in.bad)
         remote_footer_fini(out);
     return envelope_close(&in, msg);

@@ -33,7 +33,8 @@ struct remote_footer {
     struct epoch_entry *epochs;  // every leader epoch from the log start at the upload to the segment's end
     struct remote_aborted *aborted; // every aborted transaction that overlaps the segment, by last offset
     uint8_t *producers;             // the state at the segment's end, for producer_states_decode; NULL: none
-    uint32_t chunks_count, epochs_count, aborted_count, producers_bytes;
+    uint8_t *recent_batches;        // of those producers, for producer_batches_merge; NULL: none
+    uint32_t chunks_count, epochs_count, aborted_count, producers_bytes, recent_batches_bytes;
 };
 void remote_footer_fini(struct remote_footer *f); // empty and usable after
 

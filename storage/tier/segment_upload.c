@@ -170,6 +170,8 @@ static struct remote_footer with_state(const struct remote_footer *f, const stru
     if (last->end == end) {
         whole.producers = (uint8_t *)(uintptr_t)last->producers.data;
         whole.producers_bytes = (uint32_t)last->producers.len;
+        whole.recent_batches = (uint8_t *)(uintptr_t)last->recent_batches.data;
+        whole.recent_batches_bytes = (uint32_t)last->recent_batches.len;
     }
     return whole;
 }
@@ -212,8 +214,8 @@ struct upload {
 };
 
 // The caller has set the entry's reference and offsets.
-static int walk(struct upload *u, struct plog_export *x, unsigned count, const struct store_call *call,
-                struct errmsg *msg)
+static int walk(struct upload *u, struct plog_export *x, unsigned count, size_t footer_room,
+                const struct store_call *call, struct errmsg *msg)
 {
     int rc = 0;
     u->entry.max_timestamp = -1;
@@ -226,9 +228,14 @@ static int walk(struct upload *u, struct plog_export *x, unsigned count, const s
         u->footer.chunks[u->footer.chunks_count - 1].end = u->entry.end;
     collect_aborted(x, count, u->entry.end, &u->footer);
     struct remote_footer whole = with_state(&u->footer, &x[count - 1], u->entry.end);
-    if (rc == 0)
+    if (rc)
+        return rc;
+    remote_footer_encode(&whole, &u->encoded);
+    if (u->encoded.len > footer_room) { // the segment matters more than the answer to a retry
+        whole.recent_batches_bytes = 0;
         remote_footer_encode(&whole, &u->encoded);
-    return rc;
+    }
+    return 0;
 }
 
 // Puts the object unless `rc` is an error, and frees the upload.
@@ -255,7 +262,7 @@ int remote_segment_upload(struct object_store *s, struct plog_export *x, partiti
 {
     struct upload u = {
         .entry = {.ref = entry->ref, .base = x->from, .end = x->end, .uploaded = entry->uploaded}};
-    int rc = walk(&u, x, 1, call, msg);
+    int rc = walk(&u, x, 1, REMOTE_FOOTER_BYTES_MAX, call, msg);
     if (rc == 0 && u.encoded.len > REMOTE_FOOTER_BYTES_MAX)
         rc = err_set(msg, ERR_TOO_LARGE, "the segment has too many producers or aborted transactions");
     rc = finish(&u, rc, s, partition, call, msg);
@@ -268,7 +275,7 @@ int remote_segment_restore(struct object_store *s, struct plog_export *x, unsign
                            const struct store_call *call, struct errmsg *msg)
 {
     struct upload u = {.entry = {.ref = entry->ref, .base = entry->base, .end = entry->end}};
-    int rc = walk(&u, x, count, call, msg);
+    int rc = walk(&u, x, count, entry->footer_bytes, call, msg);
     if (rc == 0 && !is_last && u.encoded.len > entry->footer_bytes)
         remote_footer_encode(&u.footer, &u.encoded);
     if (rc == 0 && (u.entry.bytes != entry->bytes || u.entry.max_timestamp != entry->max_timestamp))

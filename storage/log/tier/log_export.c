@@ -119,17 +119,19 @@ static int read_producers(struct partition_log *log, struct mutex *lock, struct 
                        (long long)x->end);
     (void)snprintf(name, sizeof name, "%020lld%s", (long long)x->end, layout_suffix[LAYOUT_SNAPSHOT]);
     mutex_unlock(lock);
+    struct producer_states *states = producer_states_new();
     int rc = plog__read_file(log, name, &data, &len, msg);
     if (rc == 0) {
-        struct producer_states *states = producer_states_new();
         rc = producer_states_decode(states, slice_of(data, len), msg);
-        producer_states_free(states);
         if (rc == 0)
             x->producers = slice_of(data, len);
         else
             mem_free(data);
     }
     mutex_lock(lock);
+    if (rc == 0)
+        x->recent_batches = plog__recent_batches_for(log, states);
+    producer_states_free(states);
     return rc;
 }
 
@@ -214,5 +216,6 @@ void plog_export_close(struct plog_export *x)
     epoch_cache_fini(&x->epochs);
     txn_index_fini(&x->aborted);
     mem_free((void *)(uintptr_t)x->producers.data);
+    mem_free((void *)(uintptr_t)x->recent_batches.data);
     *x = (struct plog_export){0};
 }

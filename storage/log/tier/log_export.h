@@ -36,6 +36,7 @@ struct plog_export {
     struct epoch_cache epochs;    // those that begin below `end`
     struct txn_index aborted;     // the transactions that overlap the offsets
     struct slice producers;       // the snapshot at `end`
+    struct slice recent_batches;  // that precede those in the snapshot; empty: none
 };
 // Exports the closed segment that holds `from`, whose end the caller knows to be stable. `lock` is as in
 // log_prepare.h. ERR_CORRUPT: those offsets have known damage. Slow.

@@ -274,7 +274,9 @@ int plog__prefix_cut(struct partition_log *log, log_offset offset, struct errmsg
     return rc == ERR_NOSPACE ? plog__remove_file(log, REMOTE_PREFIX_NAME, msg) : rc;
 }
 
-// No batch of the log can stand in for this snapshot, so it is synced at once.
+// No batch of the log can stand in for this snapshot, so it is synced at once. The snapshot has only the last
+// batch of each producer. Without the batches before it, the replica as leader would refuse their retry as
+// out of order.
 static int restore_producers(struct partition_log *log, const struct plog_anchor *anchor, struct errmsg *msg)
 {
     if (anchor->producers.len == 0)
@@ -284,6 +286,10 @@ static int restore_producers(struct partition_log *log, const struct plog_anchor
     int rc = producer_states_decode(plog__producers(log), anchor->producers, msg);
     if (rc)
         return rc;
+    if (producer_batches_merge(plog__producers(log), anchor->recent_batches))
+        rc = plog__write_recent_batches(log, plog__producers(log), msg);
+    if (rc)
+        return plog__failed(log, rc, msg, "cannot save the producers' recent batches");
     rc = plog__replace_file(log, name, anchor->producers, true, msg);
     plog__snapshot_tried(log, anchor->offset, rc == 0);
     return rc ? plog__failed(log, rc, msg, "cannot save the producer snapshot") : 0;
@@ -317,6 +323,7 @@ int plog_restart_like(struct partition_log *log, struct partition_log *source, t
         size_t len;
         producer_states_encode(producers, &snapshot, &len);
         anchor.producers = slice_of(snapshot, len);
+        anchor.recent_batches = plog__recent_batches_for(source, producers);
         add_epochs(&anchor.epochs, &older, anchor.offset);
         if (lock)
             mutex_unlock(lock);
@@ -325,6 +332,7 @@ int plog_restart_like(struct partition_log *log, struct partition_log *source, t
             mutex_lock(lock);
         epoch_cache_fini(&anchor.epochs);
         mem_free(snapshot);
+        mem_free((void *)(uintptr_t)anchor.recent_batches.data);
     }
     producer_states_free(producers);
     return rc;

@@ -67,10 +67,11 @@ int plog_prefix_settle(struct partition_log *log, log_offset offset, struct mute
 // ---- starting in the middle of a partition --------------------------------------------------------------
 // The state of a partition at one offset. The caller owns the memory.
 struct plog_anchor {
-    log_offset log_start;      // of the partition
-    log_offset offset;         // what follows describes the batches below it
-    struct epoch_cache epochs; // from the log start on
-    struct slice producers;    // a producer snapshot; empty: none
+    log_offset log_start;        // of the partition
+    log_offset offset;           // what follows describes the batches below it
+    struct epoch_cache epochs;   // from the log start on
+    struct slice producers;      // a producer snapshot; empty: none
+    struct slice recent_batches; // of those producers, for producer_batches_merge; empty: none
 };
 // Empties the log and lets it continue at the anchor. If that is interrupted, the log may be empty and
 // without a prefix, which tells the caller to repeat it.

@@ -143,6 +143,27 @@ static void a_footer_must_cover_its_segment(void **state)
     assert_int_equal(decode_footer(strbuf_slice(&bytes)), ERR_CORRUPT);
 }
 
+// A segment that is put back into the store keeps its size, so its footer may be padded.
+static void padding_is_not_taken_for_recent_batches(void **state)
+{
+    struct remote_chunk chunks[] = {{0, 100, 1, 20, 24, 50}, {100, 200, 2, 24, 30, -1}};
+    for (uint32_t batches_bytes = 0; batches_bytes <= 3; batches_bytes += 3) {
+        for (size_t padding = 0; padding < 10; padding++) {
+            struct remote_footer back, f = {.id = ref.id,
+                                            .chunks = chunks,
+                                            .chunks_count = 2,
+                                            .recent_batches = (uint8_t[]){1, 2, 3},
+                                            .recent_batches_bytes = batches_bytes};
+            struct remote_entry segment = segment_at(20);
+            remote_footer_encode(&f, &bytes);
+            envelope_pad(&bytes, bytes.len + padding);
+            assert_int_equal(remote_footer_decode(strbuf_slice(&bytes), &segment, &back, NULL), 0);
+            assert_int_equal(back.recent_batches_bytes, batches_bytes);
+            remote_footer_fini(&back);
+        }
+    }
+}
+
 static void a_later_format_is_not_taken_for_damage(void **state)
 {
     struct remote_head_copy head_copy = {.head = {.id = {1, 1}, .branch = 1, .last_epoch = -1}};
@@ -178,6 +199,7 @@ TEST_GROUP("remote_formats")
         TEST(keys_are_read_back),
         TEST(a_manifest_must_be_whole_ordered_and_its_own),
         TEST(a_footer_must_cover_its_segment),
+        TEST(padding_is_not_taken_for_recent_batches),
         TEST(a_later_format_is_not_taken_for_damage),
         TEST(a_hundred_thousand_segments_have_a_small_manifest),
     };

@@ -177,7 +177,8 @@ static struct plog_anchor anchor_of(const struct attempt *a)
         .log_start = start < a->head.end ? start : a->head.end,
         .offset = a->head.end,
         .epochs = {.list = a->footer.epochs, .count = a->footer.epochs_count},
-        .producers = slice_of(a->footer.producers, a->restored ? 0 : a->footer.producers_bytes)};
+        .producers = slice_of(a->footer.producers, a->restored ? 0 : a->footer.producers_bytes),
+        .recent_batches = slice_of(a->footer.recent_batches, a->footer.recent_batches_bytes)};
 }
 
 // Below this offset the log has only records that the tier has too, or has deleted.

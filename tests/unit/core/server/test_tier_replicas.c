@@ -726,6 +726,27 @@ static void a_new_replica_copies_only_the_tail_and_knows_the_producers(void **st
     assert_int_equal(plog_epoch_of(replica(s)->log, 0), tier_head().last_epoch);
 }
 
+// A producer has up to five batches in flight, and sends all of them again to the next leader.
+static void a_new_replica_answers_the_retry_of_batches_that_only_the_store_has(void **state)
+{
+    tier_start(2, "", "");
+    reassign(11, -1);
+    tier_produce(4);
+    for (int32_t sequence = 0; sequence < 4; sequence++)
+        tier_produce_idempotent(PRODUCER, sequence);
+    produce_and_settle(1);
+    assert_int_equal(tier_head().end, 8);
+    reassign(12, -1);
+    struct sim_node *s = tier_leader();
+    assert_true(s->id == 12 && tier_local_start() == 8);
+    tier_produce_idempotent(PRODUCER, 0);
+    crash(s, false);
+    start(s);
+    for (int32_t sequence = 0; sequence < 4; sequence++)
+        tier_produce_idempotent(PRODUCER, sequence);
+    assert_int_equal(replica(s)->state.log_end, 9);
+}
+
 static void a_new_replica_joins_although_compaction_once_purged_records_above_the_remote_end(void **state)
 {
     tier_start(2, "", "");
@@ -888,6 +909,7 @@ TEST_GROUP("tier_replicas")
         TEST(a_full_disk_only_delays_the_copy),
         TEST(the_copy_can_begin_inside_a_batch_and_keeps_aborted_records_hidden),
         TEST(a_new_replica_copies_only_the_tail_and_knows_the_producers),
+        TEST(a_new_replica_answers_the_retry_of_batches_that_only_the_store_has),
         TEST(a_new_replica_joins_although_compaction_once_purged_records_above_the_remote_end),
         TEST(a_new_replica_copies_the_leaders_disk_while_the_store_is_down),
         TEST(a_follower_below_the_leaders_local_start_waits_for_the_store),

@@ -374,14 +374,24 @@ void tier_produce_keys(const char *keys)
         produce(&BUILDER_OPTIONS_DEFAULT, slice_of(keys, 1));
 }
 
-void tier_produce_in_transaction(int64_t producer, int32_t sequence)
+static void produce_as(int64_t producer, int32_t sequence, bool transactional)
 {
     struct builder_options options = BUILDER_OPTIONS_DEFAULT;
-    options.transactional = true;
+    options.transactional = transactional;
     options.producer_id = producer;
     options.producer_epoch = 0;
     options.base_sequence = sequence;
     produce(&options, SLICE_NULL);
+}
+
+void tier_produce_idempotent(int64_t producer, int32_t sequence)
+{
+    produce_as(producer, sequence, false);
+}
+
+void tier_produce_in_transaction(int64_t producer, int32_t sequence)
+{
+    produce_as(producer, sequence, true);
 }
 
 void tier_end_transaction(int64_t producer, bool commit)

@@ -51,6 +51,7 @@ void tier_delete_topic_at(struct sim_node *broker);
 void tier_delete_records(log_offset below);
 void tier_produce(unsigned records);
 void tier_produce_keys(const char *keys); // a record for each character
+void tier_produce_idempotent(int64_t producer, int32_t sequence);
 void tier_produce_in_transaction(int64_t producer, int32_t sequence);
 void tier_end_transaction(int64_t producer, bool commit);
 void tier_run(uint64_t ms);
