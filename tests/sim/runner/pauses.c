@@ -29,7 +29,7 @@ struct run_pauses {
     mono_us acked;             // the last acknowledgement
     mono_us counted;           // stalls up to here are in `stalled`, or belong to an earlier span
     mono_us stalled;           // sum of the stalls of this span
-    mono_us died;              // when a fault of this round killed a process; 0 none did
+    mono_us died;              // when a process last died, by a fault or by stopping itself; 0 none did
     uint32_t scan_ms;          // what librdkafka may add to this round
     broker_id only_known;      // the broker of the producer's last metadata if that listed no other, else -1
     broker_id only_struck;     // that broker if this round's faults have hit it, else -1
@@ -73,6 +73,9 @@ void run_pauses_note(struct run *r, const struct sim_note *n)
 {
     if (r->pauses)
         note_known_brokers(r->pauses, n);
+    if (r->pauses && n->kind == NOTE_NODE_DOWN &&
+        (n->cause == CAUSE_PROCESS || n->cause == CAUSE_STOPPED_ITSELF))
+        r->pauses->died = world_now(r->sim.world);
     if (r->pauses && was_told_too_early(r, n))
         r->pauses->scan_ms = LIBRARY_SCAN_MS;
     if (!r->pauses || n->kind != NOTE_PRODUCE_ANSWER || n->error != 0)
@@ -214,8 +217,6 @@ static void strike(struct run *r, const struct cast *c, struct plan_event *e)
                              "/" TOPIC "-");
     if (e->node >= 0 && sim_cluster_node(r->sim.cluster, (unsigned)e->node)->id == r->pauses->only_known)
         r->pauses->only_struck = r->pauses->only_known;
-    if (e->kind == PLAN_CRASH)
-        r->pauses->died = world_now(r->sim.world);
     run_event(r, e);
 }
 

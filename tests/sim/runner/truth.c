@@ -365,7 +365,8 @@ static void note_logged(struct run *r, const struct sim_note *n)
          !strstr(n->text, "log=" PLAN_UNDO_TOPIC_NAME "-")); // a kept log may be short since long ago
     if (strstr(n->text, "log: truncated"))
         add_log_name(r->cut_logs, sizeof r->cut_logs, n->text);
-    if (strstr(n->text, "log: log is missing"))
+    if (strstr(n->text, "log: log is missing") ||
+        (strstr(n->text, "the only replica has lost records") && strstr(n->text, " former_end=-1")))
         add_log_name(r->gone_logs, sizeof r->gone_logs, n->text);
     if (strstr(n->text, "it lacks the leader's oldest records"))
         add_log_name(r->recopied_logs, sizeof r->recopied_logs, n->text);
