@@ -40,8 +40,9 @@ struct run_copies {
     struct uuid to_delete;                    // the topic that it deletes first
     bool has_killed;                          // a restore has, and such a broker may not have started since
     int64_t judged_loss;                      // the id of the last one that a forced election has caused
-    log_offset
-        deleted_start[PLAN_NODES_MAX]; // of each node's log of that topic, until it has one of the next
+    uint32_t yet_to_notice;                   // an undeclared copy: a bit for each such broker's id
+    // The start of each node's log of `to_delete`, until the node has a log of the next topic.
+    log_offset deleted_start[PLAN_NODES_MAX];
     uint64_t until_ms, asked_ms, backup_ms;
 };
 
@@ -241,16 +242,10 @@ static bool has_unclean_directory(struct run *r, const struct image_partition *p
 // After a crash, a copy that is not declared can look like the broker's own files. These may hold deleted
 // records, which must stay deleted. And no checksum covers a batch's base offset, so a gap before the last
 // batch of an otherwise dense log is what a damaged one looks like.
-static void excuse_undeclared(struct run *r, const struct image_partition *p, bool undoes_unused_copy)
+static void excuse_undeclared(struct run *r, const struct image_partition *p)
 {
     struct sim_copies *book = &r->copies->book;
-    const struct plan *plan = r->sim.plan;
-    int64_t way = r->copies->event->b;
-    r->copies->has_killed |= (way & PLAN_COPY_AFTER_KILL) != 0;
-    bool crashes = r->copies->has_killed || plan_has_event(plan, PLAN_CRASH) || has_unclean_directory(r, p);
-    book->may_pass_for_own = (way & PLAN_COPY_UNDECLARED) && (crashes || undoes_unused_copy);
-    if (!book->may_pass_for_own)
-        return;
+    book->may_pass_for_own = true;
     if (has_its_only_gap_before_the_last_batch(book) && sim_excused(&r->sim, EXCUSE_UNDECLARED_COPY))
         book->restored = --book->count;
     log_offset below = book->deleted_below;
@@ -261,6 +256,35 @@ static void excuse_undeclared(struct run *r, const struct image_partition *p, bo
     while (book->trimmed < book->count && book->owed[book->trimmed].offset < below &&
            sim_excused(&r->sim, EXCUSE_UNDECLARED_COPY))
         book->trimmed++;
+}
+
+static void judge_undeclared(struct run *r, const struct image_partition *p, bool undoes_unused_copy)
+{
+    struct run_copies *c = r->copies;
+    c->has_killed |= (c->event->b & PLAN_COPY_AFTER_KILL) != 0;
+    bool is_undeclared = (c->event->b & PLAN_COPY_UNDECLARED) != 0;
+    bool crashes = c->has_killed || plan_has_event(r->sim.plan, PLAN_CRASH) || has_unclean_directory(r, p);
+    c->book.may_pass_for_own = false;
+    c->yet_to_notice = 0;
+    if (is_undeclared && (crashes || undoes_unused_copy))
+        excuse_undeclared(r, p);
+    else if (is_undeclared)
+        for (int32_t i = 0; i < p->replicas_count; i++)
+            c->yet_to_notice |= 1u << partition_replicas(p)[i];
+}
+
+// A broker that stops itself before it has loaded the copy has crashed like any other.
+void run_copies_note(struct run *r, const struct sim_note *n)
+{
+    struct run_copies *c = r->copies;
+    if (!c || !n->node || !(c->yet_to_notice >> n->node->id & 1))
+        return;
+    if (n->kind == NOTE_LOG && strstr(n->text, "adopted a log that was copied in log=" PLAN_COPY_TOPIC_NAME))
+        c->yet_to_notice &= ~(1u << n->node->id);
+    if (n->kind == NOTE_NODE_DOWN && n->cause == CAUSE_STOPPED_ITSELF && topic_of(r)) {
+        c->yet_to_notice = 0;
+        excuse_undeclared(r, topic_partition(topic_of(r), 0));
+    }
 }
 
 // Returns whether all are down.
@@ -306,7 +330,7 @@ static void restore(struct run *r, const struct image_partition *p)
     bool undoes_unused_copy =
         c->event->a == PLAN_COPY_NEWER && c->book.restored > 0 && c->book.count == c->book.restored;
     owe_files(&c->book, c->chosen);
-    excuse_undeclared(r, p, undoes_unused_copy);
+    judge_undeclared(r, p, undoes_unused_copy);
     c->book.epoch = p->epoch;
     r->sim.counts[PLAN_COPY]++;
     sim_note(&r->sim, &(struct sim_note){.kind = NOTE_FAULT, .client = -1, .event = c->event});
@@ -369,6 +393,7 @@ static void follow_topic(struct run_copies *c, const struct image_topic *t)
     c->book.topic_id = id;
     c->book.count = c->book.restored = c->book.trimmed = c->book.served = 0;
     c->book.epoch = 0;
+    c->yet_to_notice = 0;
     c->asked_ms = 0;
 }
 

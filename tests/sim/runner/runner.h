@@ -297,6 +297,7 @@ void run_copy(struct run *r, const struct plan_event *e);
 void run_copies_check_replicas(struct run *r);                                        // after the last read
 bool run_copies_have_replaced(const struct run *r, const struct ledger_partition *p); // its files, ever
 bool run_restore_is_open(const struct run *r);
+void run_copies_note(struct run *r, const struct sim_note *n);
 void run_copies_accept(struct run *r); // the last restore, which holds back uploads until then
 void run_copies_free(struct run *r);
 // clone.c: second machines under a node's id.

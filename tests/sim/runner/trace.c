@@ -332,6 +332,7 @@ void sim_note(struct sim *s, const struct sim_note *n)
     run_loss_note(r, n);
     run_pauses_note(r, n);
     run_recovery_note(r, n);
+    run_copies_note(r, n);
     if (s->checks)
         sim_checks_note(s->checks, n);
     run_life_note(r, n);
