@@ -61,7 +61,7 @@ admin_sources = files(
   'kraft-admin/topics/impact_facts.c', 'kraft-admin/topics/min_isr_order.c',
   'kraft-admin/topics/partitions.c', 'kraft-admin/topics/topics.c', 'kraft-admin/topics/topics_delete.c',
   'kraft-admin/topics/topics_describe.c', 'kraft-admin/topics/topics_list.c', 'kraft-admin/topics/topics_trim.c',
-  'kraft-admin/topics/topic_figures.c',
+  'kraft-admin/topics/topic_figures.c', 'kraft-admin/topics/topic_moves.c',
   'kraft-admin/records/consume.c', 'kraft-admin/records/consumer.c', 'kraft-admin/records/consumer_seek.c',
   'kraft-admin/records/filter_warnings.c',
   'kraft-admin/records/group_member.c', 'kraft-admin/records/produce.c', 'kraft-admin/records/producer.c',

@@ -330,6 +330,18 @@ def test_the_stock_tools_reassign_and_read_a_log_with_a_plan(cluster, tmp_path):
     assert '"resourceName":"plan.running"' in dumped and 'Error at' not in dumped
 
 
+def test_a_move_does_not_count_in_the_replication_factor(cluster, tmp_path):
+    brokers = replicated.start(cluster)
+    create_filled(brokers, [[11, 12]])
+    run(brokers, 'partitions move events 0 --to 11,13 --throttle 1kB')
+    kraft.wait_for('the new replica', lambda: 13 in ask(brokers, 'topics describe events')[0]['partitions'][0]['replicas'])
+    assert [row['replication_factor'] for row in ask(brokers, 'topics list')] == [2]
+    assert 'replicationFactor: 2' in run(brokers, 'export').stdout
+    run(brokers, 'backup create', tmp_path / 'backup', 'events')
+    run(brokers, 'backup restore', tmp_path / 'backup', 'events', '--as', 'restored')
+    assert len(ask(brokers, 'topics describe restored')[0]['partitions'][0]['replicas']) == 2
+
+
 def test_a_move_makes_no_partition_under_replicated(cluster):
     brokers = replicated.start(cluster)
     create_filled(brokers, [[11, 12]])

@@ -14,6 +14,7 @@
 #include "tools/kraft-admin/moves/moves.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
 #include "tools/kraft-admin/topics/min_isr_order.h"
+#include "tools/kraft-admin/topics/topic_moves.h"
 
 #define EXACT_DOUBLE_MAX ((int64_t)1 << 53)
 
@@ -442,12 +443,29 @@ static json_t *typed_value(const char *text)
     return config_read_bool(slice_str(text), &truth) ? json_boolean(truth) : json_string(text);
 }
 
+// Without the replicas that moves add, or applying the export would raise the factor. 0 if the partitions
+// differ.
+static int32_t original_factor_of(const listed_topic *t, const json_t *moves)
+{
+    int32_t factor = 0;
+    for (int32_t i = 0; i < t->partitions_count; i++) {
+        const json_t *move = topic_moves_find(moves, t->name, t->partitions[i].partition_index);
+        int32_t count = move_count_original(move, BROKER_LIST(&t->partitions[i], replica_nodes));
+        if (i > 0 && count != factor)
+            return 0;
+        factor = count;
+    }
+    return factor;
+}
+
 static int export_topics(struct admin *a, json_t *entries)
 {
     struct kp_metadata_response r;
     int status = admin_report(a, list_topics(a, &r));
-    json_t *all = json_object();
-    for (int32_t i = 0; status == ADMIN_OK && i < r.topics_count; i++)
+    if (status != ADMIN_OK)
+        return status;
+    json_t *all = json_object(), *moves = topic_moves_read_for(a, &r);
+    for (int32_t i = 0; i < r.topics_count; i++)
         if (!r.topics[i].is_internal)
             json_object_set_new(all, apply_string(a, r.topics[i].name), json_null());
     configs_read_ahead(a, all);
@@ -466,12 +484,13 @@ static int export_topics(struct admin *a, json_t *entries)
             json_object_set_new(configs, key, typed_value(json_string_value(value)));
         }
         json_decref(own);
+        int32_t factor = original_factor_of(t, moves);
         json_array_append_new(entries, json_pack("{s:o, s:i, s:o*, s:o*}", "name", admin_text(t->name),
                                                  "partitions", t->partitions_count, "replicationFactor",
-                                                 factor_of(t) ? json_integer(factor_of(t)) : NULL, "configs",
-                                                 configs));
+                                                 factor ? json_integer(factor) : NULL, "configs", configs));
     }
     json_decref(all);
+    json_decref(moves);
     return status;
 }
 

@@ -59,7 +59,8 @@ struct live_partition {
 struct live_topic {
     const char *name;
     struct uuid id;
-    int16_t replication_factor;
+    int16_t replication_factor;        // when it was first found
+    bool may_be_moving;                // then, so that factor may count new replicas too
     struct live_partition *partitions; // NULL until it is found
     int32_t partitions_count;
 };

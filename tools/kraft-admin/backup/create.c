@@ -14,6 +14,7 @@
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/session/names.h"
 #include "tools/kraft-admin/text/units.h"
+#include "tools/kraft-admin/topics/topic_moves.h"
 
 #define PASSES_MAX 10    // over all topics
 #define MOMENTS_MAX 20   // before one pass
@@ -158,10 +159,28 @@ static const char *copy_topics(struct backup *b)
     return overtaken;
 }
 
+// If all partitions of a topic are being moved, a restore would create it with a replica too many, or fail
+// for lack of brokers. Commits wait during a moment, so the controller is asked only afterwards.
+static void discount_moves(struct backup *b)
+{
+    json_t *moves = NULL;
+    for (struct live_topic *t = b->moment.topics; t < b->moment.topics + b->moment.topics_count; t++) {
+        if (!t->may_be_moving)
+            continue;
+        moves = moves ? moves : topic_moves_read(b->a);
+        t->replication_factor = (int16_t)topic_moves_limit_factor(moves, slice_str(t->name),
+                                                                  t->partitions_count, t->replication_factor);
+    }
+    json_decref(moves);
+}
+
 static int take_moment(struct backup *b, const json_t *names)
 {
     int status = moment_take(b->a, names, &b->moment);
-    return status != ADMIN_OK ? status : meet_topics(b);
+    if (status != ADMIN_OK)
+        return status;
+    discount_moves(b);
+    return meet_topics(b);
 }
 
 // A moment that is overtaken even before its records are in memory is not worth a pass, so another follows.

@@ -6,6 +6,7 @@
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
 #include "tools/kraft-admin/backup/backup.h"
+#include "tools/kraft-admin/topics/topic_moves.h"
 
 #define SOURCE_TOPIC 1 // of a config in DescribeConfigs
 
@@ -17,6 +18,16 @@ int live_topic_find(struct admin *a, struct live_topic *t)
     return err != 0 ? err : live_topic_take(t, &m.topics[0], &a->err);
 }
 
+// A partition has more replicas during a move.
+static int16_t fewest_replicas(const struct kp_metadata_response_metadata_response_topic *topic)
+{
+    int32_t fewest = INT16_MAX;
+    for (int32_t i = 0; i < topic->partitions_count; i++)
+        if (topic->partitions[i].replica_nodes_count > 0 && topic->partitions[i].replica_nodes_count < fewest)
+            fewest = topic->partitions[i].replica_nodes_count;
+    return (int16_t)fewest;
+}
+
 int live_topic_take(struct live_topic *t, const struct kp_metadata_response_metadata_response_topic *found,
                     struct errmsg *why)
 {
@@ -26,16 +37,15 @@ int live_topic_take(struct live_topic *t, const struct kp_metadata_response_meta
         return err_set(why, ERR_AGAIN, "the broker does not know all partitions of %s", t->name);
     t->id = found->topic_id;
     if (!t->partitions) {
+        t->replication_factor = fewest_replicas(found);
+        t->may_be_moving = topic_may_be_moving(found);
         t->partitions_count = t->partitions_count > 0 ? t->partitions_count : found->partitions_count;
         t->partitions = mem_calloc((size_t)t->partitions_count, sizeof *t->partitions);
         for (int32_t i = 0; i < t->partitions_count; i++)
             t->partitions[i] = (struct live_partition){.leader = -1, .epoch = -1, .start = -1, .end = -1};
     }
-    t->replication_factor = INT16_MAX; // the lowest count, since a partition has more during a move
     for (int32_t i = 0; i < found->partitions_count; i++) {
         const struct kp_metadata_response_metadata_response_partition *p = &found->partitions[i];
-        if (p->replica_nodes_count > 0 && p->replica_nodes_count < t->replication_factor)
-            t->replication_factor = (int16_t)p->replica_nodes_count;
         if (p->partition_index >= 0 && p->partition_index < t->partitions_count) {
             t->partitions[p->partition_index].leader = p->leader_id;
             t->partitions[p->partition_index].epoch = p->leader_epoch;

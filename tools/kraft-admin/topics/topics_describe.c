@@ -5,80 +5,31 @@
 #include <unistd.h>
 
 #include "core/base/broker_list.h"
-#include "core/protocol/gen/list_partition_reassignments_request.h"
-#include "core/protocol/gen/list_partition_reassignments_response.h"
 #include "tools/kraft-admin/session/asking.h"
-#include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/session/names.h"
 #include "tools/kraft-admin/topics/topic_figures.h"
+#include "tools/kraft-admin/topics/topic_moves.h"
 #include "tools/kraft-admin/topics/topics.h"
-
-#define MOVES_MS 2000 // a cluster without an active controller must not hold up the command
 
 typedef struct kp_metadata_response_metadata_response_topic topic_metadata;
 typedef struct kp_metadata_response_metadata_response_partition partition_metadata;
 
-static bool has_replica_out_of_sync(const struct kp_metadata_response *m)
-{
-    for (const topic_metadata *t = m->topics; t < m->topics + m->topics_count; t++)
-        for (int32_t i = 0; i < t->partitions_count; i++)
-            if (t->partitions[i].isr_nodes_count < t->partitions[i].replica_nodes_count)
-                return true;
-    return false;
-}
-
-// A table of the partitions that are being moved, with their "adding" replicas. It is empty if the controller
-// does not tell, and every replica counts then.
-static json_t *read_moves(struct admin *a, const struct kp_metadata_response *m)
-{
-    json_t *moves = json_object();
-    if (!has_replica_out_of_sync(m))
-        return moves;
-    const struct kp_list_partition_reassignments_request q = {.timeout_ms = MOVES_MS, .topics_count = -1};
-    struct kp_list_partition_reassignments_response r;
-    const struct admin_patience patience = {
-        .limits.timeout_ms = MOVES_MS, .impatient = true, .is_optional = true};
-    int rc = admin_call_within(a, patience, KP_API_LIST_PARTITION_REASSIGNMENTS, &q, &r);
-    for (int32_t i = 0; rc == 0 && i < r.topics_count; i++) {
-        const char *topic = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(r.topics[i].name));
-        for (int32_t k = 0; k < r.topics[i].partitions_count; k++) {
-            const struct kp_list_partition_reassignments_response_ongoing_partition_reassignment *p =
-                &r.topics[i].partitions[k];
-            json_object_set_new(group_row(moves, topic, p->partition_index), "adding",
-                                admin_numbers_json(p->adding_replicas, p->adding_replicas_count));
-        }
-    }
-    return moves;
-}
-
-// How many of these replicas of a partition its move does not add.
-static int32_t count_original(struct broker_list replicas, const json_t *move)
-{
-    int32_t count = replicas.count;
-    const json_t *id;
-    for (size_t i = 0; (id = json_array_get(json_object_get(move, "adding"), i)); i++)
-        count -= broker_list_has(replicas, (broker_id)json_integer_value(id));
-    return count;
-}
-
 static const json_t *move_of(const json_t *moves, const topic_metadata *topic, const partition_metadata *p)
 {
-    char name[256]; // a topic's name has at most 249 bytes
-    (void)snprintf(name, sizeof name, SLICE_FMT, SLICE_ARG(topic->name));
-    return group_find_row(moves, name, p->partition_index);
+    return topic_moves_find(moves, topic->name, p->partition_index);
 }
 
 // The rule of core/health/image_problems.h.
 static bool lacks_replica(const partition_metadata *p, const json_t *move)
 {
-    return p->isr_nodes_count < count_original(BROKER_LIST(p, replica_nodes), move);
+    return p->isr_nodes_count < move_count_original(move, BROKER_LIST(p, replica_nodes));
 }
 
 static bool is_unhealthy(const partition_metadata *p, const json_t *move)
 {
     return p->leader_id < 0 || lacks_replica(p, move) ||
-           count_original(BROKER_LIST(p, offline_replicas), move) > 0;
+           move_count_original(move, BROKER_LIST(p, offline_replicas)) > 0;
 }
 
 static const char *state_of(const partition_metadata *p, const json_t *move)
@@ -225,7 +176,7 @@ int topics_describe(struct admin *a)
     bool all = json_array_size(names) == 0;
     if (status != ADMIN_OK && (all || m.topics_count == 0))
         return status;
-    json_t *out = json_array(), *configs = json_object(), *moves = read_moves(a, &m);
+    json_t *out = json_array(), *configs = json_object(), *moves = topic_moves_read_for(a, &m);
     int32_t shown = 0;
     for (int32_t i = 0; i < m.topics_count; i++) {
         if (!is_shown(&m.topics[i], moves, unhealthy_only))

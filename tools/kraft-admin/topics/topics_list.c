@@ -2,6 +2,7 @@
 // kraft-admin topics list. A topic's size is that of one copy: the largest replica of each partition.
 #include "tools/kraft-admin/session/names.h"
 #include "tools/kraft-admin/topics/topic_figures.h"
+#include "tools/kraft-admin/topics/topic_moves.h"
 #include "tools/kraft-admin/topics/topics.h"
 
 #define ID_COLUMN 4
@@ -49,10 +50,11 @@ int topics_list(struct admin *a)
         return status;
     struct topic_figures figures;
     topic_figures_read(a, &m, &figures);
-    json_t *rows = json_array();
+    json_t *rows = json_array(), *moves = topic_moves_read_for(a, &m);
     for (const topic_metadata *topic = m.topics; topic < m.topics + m.topics_count; topic++) {
         char id[UUID_TEXT_BYTES];
         int replicas = topic->partitions_count > 0 ? topic->partitions[0].replica_nodes_count : 0;
+        replicas = topic_moves_limit_factor(moves, topic->name, topic->partitions_count, replicas);
         uuid_format(topic->topic_id, id);
         json_t *row = json_pack("{s:o, s:s, s:i, s:i, s:b}", "topic", admin_text(topic->name), "topic_id", id,
                                 "partitions", topic->partitions_count, "replication_factor", replicas,
@@ -60,6 +62,7 @@ int topics_list(struct admin *a)
         topic_figures_show(&figures, topic, 0, topic->partitions_count, row);
         json_array_append_new(rows, row);
     }
+    json_decref(moves);
     topic_figures_fini(&figures);
     admin_sort(rows, "topic");
     (void)admin_print(a, rows, &view);
