@@ -1,11 +1,40 @@
 // SPDX-License-Identifier: Apache-2.0
-// Tells share groups from the others, and walks the two responses that have positions.
+// Tells what a list of groups holds, and walks the two responses that have positions.
 #include "core/protocol/group_positions.h"
+
+#include "core/protocol/kraft_tags.h"
 
 // ListGroups has the type only from version 5 on.
 bool listed_group_is_share(const struct kp_list_groups_response_listed_group *g)
 {
     return slice_equal_str(g->group_type.len > 0 ? g->group_type : g->protocol_type, "share");
+}
+
+void group_coverage_add(struct group_coverage *c, const struct kp_list_groups_response *list,
+                        broker_id lister, struct broker_list leaders, struct arena *arena)
+{
+    struct slice told = kp_tag_get(&list->unknown_tags, KP_TAG_LISTED_PARTITIONS);
+    int32_t count = (size_t)leaders.count > told.len ? leaders.count : (int32_t)told.len;
+    if (count > c->count) {
+        bool *is_listed = arena_zalloc(arena, (size_t)count * sizeof *is_listed);
+        for (int32_t i = 0; i < c->count; i++)
+            is_listed[i] = c->is_listed[i];
+        c->is_listed = is_listed;
+        c->count = count;
+    }
+    for (size_t i = 0; i < told.len; i++)
+        c->is_listed[i] |= told.data[i] == 1;
+    for (int32_t i = 0; slice_is_null(told) && i < leaders.count; i++)
+        c->is_listed[i] |= leaders.ids[i] == lister;
+    c->is_unknown |= slice_is_null(told) && leaders.count == 0;
+}
+
+partition_id group_coverage_first_gap(const struct group_coverage *c)
+{
+    for (partition_id i = 0; !c->is_unknown && i < c->count; i++)
+        if (!c->is_listed[i])
+            return i;
+    return -1;
 }
 
 struct position_walk position_walk_of_commits(const group_commits *g)

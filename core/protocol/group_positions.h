@@ -7,6 +7,7 @@
 #ifndef KRAFT_PROTOCOL_GROUP_POSITIONS_H
 #define KRAFT_PROTOCOL_GROUP_POSITIONS_H
 
+#include "core/base/broker_list.h"
 #include "core/base/types.h"
 #include "core/protocol/gen/describe_share_group_offsets_response.h"
 #include "core/protocol/gen/list_groups_response.h"
@@ -17,6 +18,21 @@ typedef struct kp_describe_share_group_offsets_response_describe_share_group_off
     group_starts;
 
 bool listed_group_is_share(const struct kp_list_groups_response_listed_group *g);
+
+// The partitions of __consumer_offsets that the brokers' lists of groups cover together. While such a
+// partition has no leader, or changes it, no broker lists its groups, and none reports an error. Zeroed, it
+// is empty.
+struct group_coverage {
+    bool *is_listed;
+    int32_t count;
+    bool is_unknown; // nothing tells what one of the lists covers
+};
+// The request must have had KP_TAG_MIRROR. Apache Kafka and older releases ignore that, so their lists are
+// taken to cover what they lead. `leaders` has the leader of each partition, or is empty for a user who may
+// not describe the topic.
+void group_coverage_add(struct group_coverage *c, const struct kp_list_groups_response *list,
+                        broker_id lister, struct broker_list leaders, struct arena *arena);
+partition_id group_coverage_first_gap(const struct group_coverage *c); // -1: none is known
 
 // It points into the response.
 struct group_position {

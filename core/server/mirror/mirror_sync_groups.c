@@ -9,7 +9,6 @@
 #include "core/protocol/gen/describe_share_group_offsets_request.h"
 #include "core/protocol/gen/list_groups_request.h"
 #include "core/protocol/gen/offset_fetch_request.h"
-#include "core/protocol/group_positions.h"
 
 #define SNAPSHOT_BYTES_MAX (256U << 20)
 #define BATCH_BYTES_MAX (128U << 20) // of the offsets of a batch
@@ -258,26 +257,13 @@ static void add_groups(struct sync_task *t, const struct kp_list_groups_response
     }
 }
 
-// Apache Kafka and older releases do not say which partitions they have listed, so the metadata must do.
-static void note_listed_partitions(struct offset_snapshot *s, const struct kp_list_groups_response *in,
-                                   broker_id lister)
-{
-    struct slice told = kp_tag_get(&in->unknown_tags, KP_TAG_LISTED_PARTITIONS);
-    for (int32_t i = 0; i < s->coordinators.count; i++)
-        s->is_listed[i] |= slice_is_null(told) ? s->coordinators.ids[i] == lister
-                                               : (size_t)i < told.len && told.data[i] == 1;
-}
-
-// While a partition of __consumer_offsets has no leader, or changes it, no broker lists its groups, and none
-// reports an error. A switch would leave those groups at old offsets, and a discard at those of its drill. So
-// a list counts only if it covers every partition.
+// If a list lacked the groups of a partition, a switch would leave them at old offsets, and a discard at
+// those of its drill.
 static void check_list(struct sync_task *t)
 {
     const struct offset_snapshot *s = t->round.snapshot;
-    int32_t i = 0;
-    while (i < s->coordinators.count && s->is_listed[i])
-        i++;
-    if (i < s->coordinators.count)
+    partition_id i = group_coverage_first_gap(&s->coverage);
+    if (i >= 0)
         sync__fail(t, "cannot list all groups %s: no broker answers for " TOPIC_CONSUMER_OFFSETS "-%d",
                    s->kind == SNAPSHOT_SOURCE ? "of the source" : "here", i);
     read_batch(t);
@@ -289,7 +275,8 @@ static void take_list(struct sync_task *t, void *data, const void *response, int
     broker_id lister = *(const broker_id *)data;
     if (in->error_code != KE_NONE)
         sync__fail(t, "cannot list the groups of broker %d: %s", lister, kafka_error_name(in->error_code));
-    note_listed_partitions(t->round.snapshot, in, lister);
+    group_coverage_add(&t->round.snapshot->coverage, in, lister, t->round.snapshot->coordinators,
+                       &t->round.arena);
     if (t->round.snapshot->kind != SNAPSHOT_OWN)
         add_groups(t, in, lister, true);
     add_groups(t, in, lister, false);
@@ -316,7 +303,7 @@ void groups__read(struct sync_task *t, sync_step *then)
     struct offset_snapshot *s = r->snapshot;
     s->then = then;
     s->coordinators = here ? local_coordinators(r) : r->coordinators;
-    s->is_listed = SYNC_ARRAY(&r->arena, s->is_listed, s->coordinators.count);
+    s->coverage = (struct group_coverage){0};
     struct kp_list_groups_request q = {0};
     kp_tag_add_flag(&q.unknown_tags, KP_TAG_MIRROR, &r->arena);
     for (size_t i = 0; !here && i < r->brokers_count; i++)

@@ -3,6 +3,7 @@
 #ifndef KRAFT_SERVER_MIRROR_SYNC_GROUPS_H
 #define KRAFT_SERVER_MIRROR_SYNC_GROUPS_H
 
+#include "core/protocol/group_positions.h"
 #include "core/server/mirror/mirror_sync_priv.h"
 
 #define SYNC_BATCH_GROUPS 100
@@ -55,9 +56,10 @@ struct offset_snapshot {
     struct hmap topics;  // struct snapshot_topic by name
     struct synced_group *groups;
     struct sync_names unmatched; // groups
-    // While the groups are listed, for each partition of __consumer_offsets. In the round's arena.
-    struct broker_list coordinators; // its leader, as the round knows it
-    bool *is_listed;                 // some broker has listed its groups
+    // While the groups are listed. In the round's arena.
+    struct broker_list
+        coordinators; // the leader of each partition of __consumer_offsets, as the round knows it
+    struct group_coverage coverage;
 
     struct leftover_search *search; // of mirror_sync_leftovers.c, while it runs
     struct sync_texts leftovers;    // its findings, as lines of what is not copied

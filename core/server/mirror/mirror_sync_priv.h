@@ -67,8 +67,8 @@ struct sync_round {
     struct slice cluster; // the source's id
     broker_id *brokers;   // of the source
     size_t brokers_count;
-    struct broker_list
-        coordinators;           // the source's leader of each partition of __consumer_offsets, if it tells
+    // The source's leader of each partition of __consumer_offsets, if the source tells.
+    struct broker_list coordinators;
     struct sync_topic **topics; // sorted by name
     size_t topics_count;
     struct hmap by_name;

@@ -3,8 +3,12 @@
 import json
 
 import group_wire
+import guarded
+import monitoring
 import pytest
+import replicated
 import share_wire
+import sites
 import wire
 from backups import Backup
 from sites import until
@@ -75,3 +79,32 @@ def test_a_group_keeps_its_kind_and_position(east, west, tmp_path, kind):
     east.admin('topics', 'delete', name, '--yes')
     backup.run('restore', name, '--at', 'newest', '-c', 'retention.ms=-1')
     assert describe(east, name) == (kind, [2])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize('sees_offsets_topic', [True, False])
+def test_a_group_without_a_coordinator_holds_up_a_promotion_and_a_backup(cluster, west, tmp_path, sees_offsets_topic):
+    settings = sites.SINGLE | guarded.AUTHORIZER | {'allow.everyone.if.no.acl.found': 'true'}
+    source = sites.Site(replicated.start(cluster, brokers=2, extra=settings).nodes)
+    name = 'seen' if sees_offsets_topic else 'unseen'
+    coordinator = group_wire.coordinator(source.nodes, name)
+    other, = (node for node in source.nodes if node is not coordinator)
+    source.create_topic(name, [[other.id]])
+    source.write(name, b'a', b'b')
+    monitoring.commit(source.nodes, name, name, 1)
+    if not sees_offsets_topic:
+        source.admin('acls', 'add', '--principal', 'User:other', '--operation', 'describe', '--topic', '__consumer_offsets', '--force')
+    west.mirror(name, source)
+    until('the offset', lambda: west.committed(name, name) == 1)
+    west.admin('mirror', 'pause', name)
+    monitoring.commit(source.nodes, name, name, 2)
+    coordinator.stop()
+    west.admin('mirror', 'resume', name)
+
+    until('the problem', lambda: 'no broker answers for __consumer_offsets-0' in str(west.status(name)))
+    assert west.admin('mirror', 'promote', name, '--quiet-for', '0', '--wait', '3', check=False).returncode == 1
+    backup = Backup(source, tmp_path / 'backup')
+    assert '__consumer_offsets-0 has no leader' in source.admin(*backup.command('create', name), '--timeout', '3', check=False).stderr
+    coordinator.start()
+    until('the promotion', lambda: west.admin('mirror', 'promote', name, '--quiet-for', '0', check=False).returncode == 0)
+    assert west.committed(name, name) == 2

@@ -243,7 +243,8 @@ static bool have_same_leaders(const struct kp_metadata_response *a, const struct
     return same == count;
 }
 
-// While a coordinator moves, no broker may list its groups, and none reports an error.
+// While a coordinator moves, no broker may list its groups, and none reports an error. Apache Kafka and older
+// releases do not say what their lists cover, so the leaders must have stayed the same meanwhile.
 static int read_groups(struct attempt *t)
 {
     struct kp_metadata_request q = {.topics = arena_zalloc(&t->a->arena, sizeof *q.topics),

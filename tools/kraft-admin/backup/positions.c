@@ -9,6 +9,8 @@
 #include "core/config/check.h"
 #include "core/protocol/gen/describe_share_group_offsets_request.h"
 #include "core/protocol/gen/list_groups_request.h"
+#include "core/metadata/topic_name.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/protocol/gen/offset_fetch_request.h"
 #include "core/protocol/group_positions.h"
 #include "tools/kraft-admin/backup/backup.h"
@@ -115,15 +117,23 @@ int positions_fetch(const struct fan_out *f, struct position_answers *out)
 {
     struct admin *a = f->a;
     struct kp_list_groups_request all = {0};
+    kp_tag_add_flag(&all.unknown_tags, KP_TAG_MIRROR, &a->arena);
+    struct group_coverage coverage = {0};
     int32_t most = 0;
     int err = fan_out_call(f, KP_API_LIST_GROUPS, -1, fan_out_repeat(f, &all), &out->listings);
     for (size_t i = 0; err == 0 && i < f->count; i++) {
         const struct kp_list_groups_response *r = out->listings[i];
         most = r->groups_count > most ? r->groups_count : most;
+        group_coverage_add(&coverage, r, a->client->brokers[i].id, (struct broker_list){0}, &a->arena);
         if (r->error_code != KE_NONE)
             err = err_set(&a->err, ERR_AGAIN, "the groups of broker %d: %s", a->client->brokers[i].id,
                           kafka_error_name(r->error_code));
     }
+    partition_id gap = group_coverage_first_gap(&coverage);
+    if (err == 0 && gap >= 0)
+        err =
+            err_set(&a->err, ERR_AGAIN,
+                    "the list of groups may be incomplete: " TOPIC_CONSUMER_OFFSETS "-%d has no leader", gap);
     for (int32_t first = 0; err == 0 && first < most; first += WAVE_GROUPS)
         err = fetch_wave(f, first, out);
     return err;
