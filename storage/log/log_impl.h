@@ -225,6 +225,7 @@ int plog__write_limit(const struct partition_log *log, const char *name, log_off
 // Renames the partition's directory to a stray, and tells the log directory's owner why. No lock.
 int plog__set_directory_aside(const struct partition_log *log, const char *reason, struct errmsg *msg);
 int plog__remove_file(const struct partition_log *log, const char *name, struct errmsg *msg);
+int plog__empty_file(const struct partition_log *log, const char *name, struct errmsg *msg); // in place
 // Replaces one of the files that the next flush syncs by name.
 int plog__save_file(struct partition_log *log, enum small_file_kind kind, struct slice bytes,
                     struct errmsg *msg);

@@ -214,11 +214,14 @@ int plog__snapshot_write(struct partition_log *log, const struct producer_states
 }
 
 // A full disk may refuse this file and still take the snapshot. A load would trust the former file, know only
-// the last batch of a producer, and refuse the retry of an earlier one as out of order. Without a file, the
-// load reads the recent segments. So the former file goes.
+// the last batch of a producer, and refuse the retry of an earlier one as out of order. So the former file is
+// emptied, which needs no room and makes a load read the recent segments. The same full disk may cost the
+// file `checksums`, and a log without both would pass for one of Kafka, whose segments are not read.
 int plog__drop_recent_batches(const struct partition_log *log, struct errmsg *msg)
 {
-    return plog__remove_file(log, PRODUCER_BATCHES_NAME, msg);
+    return plog__empty_file(log, PRODUCER_BATCHES_NAME, NULL) == 0
+               ? 0
+               : plog__remove_file(log, PRODUCER_BATCHES_NAME, msg);
 }
 
 int plog__write_recent_batches(struct partition_log *log, const struct producer_states *states,

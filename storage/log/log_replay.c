@@ -97,10 +97,10 @@ static void recall_from_segments(struct replay *r, log_offset at)
     producer_states_free(seen);
 }
 
-// Without the file of recent batches, the recent segments have most of them: a power cut may tear the file
-// just after a roll. Reading those is not worth it for a directory that never had the file, as one from
-// Kafka. That has no `checksums` either, not even a torn one. False: the replay is to begin at the active
-// segment's base.
+// A power cut may tear the file of recent batches, and a retry of one of them would then be refused. So
+// without the file, the batches are read from the recent segments. That is not worth it for a directory that
+// never had the file, such as one from Kafka. Such a directory has no file `checksums`, not even a torn one.
+// False: the replay is to begin at the active segment's base.
 static bool recall_batches(struct replay *r, log_offset at)
 {
     const struct log_loaded *l = r->log->loaded;

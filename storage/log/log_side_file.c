@@ -58,6 +58,16 @@ int plog__remove_file(const struct partition_log *log, const char *name, struct 
     return rc;
 }
 
+int plog__empty_file(const struct partition_log *log, const char *name, struct errmsg *msg)
+{
+    char path[LAYOUT_PATH_BYTES];
+    int rc = path_of(log, name, path, msg);
+    if (rc == 0)
+        rc = small_file_write(log_dir_fs(log->dir), path, SLICE_LIT(""), msg);
+    note_mark_changed(log);
+    return rc;
+}
+
 int plog__save_file(struct partition_log *log, enum small_file_kind kind, struct slice bytes,
                     struct errmsg *msg)
 {

@@ -137,6 +137,25 @@ static void the_batches_are_recognized_if_a_full_disk_has_left_their_file_outdat
     }
 }
 
+static void the_batches_are_recognized_if_a_full_disk_has_also_cost_the_checksums(void **state)
+{
+    struct world w;
+    world_init(&w, false);
+    for (int i = 0; i < 6; i++) {
+        write_as(&w, IDEMPOTENT);
+        if (i == 5) {
+            vfs_faulty_fail_path(w.store.disk, "producer-batches");
+            vfs_faulty_fail(w.store.disk, VFS_CALL_WRITE, 1, ERR_NOSPACE, true, false);
+        }
+        roll(&w);
+    }
+    stop(&w, false);
+    remove_file(&w, DIR "/checksums");
+    start(&w);
+    assert_int_equal(recognized_retries(&w), PRODUCER_BATCHES);
+    world_fini(&w);
+}
+
 // ---- silent producers -------------------------------------------------------------------------------------
 static void restart_after(struct world *w, int64_t ms, bool clean)
 {
@@ -191,6 +210,7 @@ TEST_GROUP("recent_batches")
         cmocka_unit_test(without_their_file_the_batches_of_several_small_segments_are_recognized),
         cmocka_unit_test(the_batches_are_recognized_if_a_power_cut_has_torn_their_file_and_the_checksums),
         cmocka_unit_test(the_batches_are_recognized_if_a_full_disk_has_left_their_file_outdated),
+        cmocka_unit_test(the_batches_are_recognized_if_a_full_disk_has_also_cost_the_checksums),
         cmocka_unit_test(a_load_keeps_a_producer_whatever_its_timestamps),
         cmocka_unit_test(restarts_do_not_prolong_the_life_of_a_silent_producer),
     };
