@@ -38,6 +38,7 @@ struct pending_deletion {
     struct plog_pending_deletion files; // segments; count 0: a partition's directory instead
     struct pending_segments segments;   // the same, for an undo
     int64_t grace_ms;                   // after which an undo looks at them again; 0 never
+    mono_us grace_end;                  // of that time
     int64_t rest_ms;                    // of their delay, once that is over
     struct log_dir *dir;                // where that is; NULL for segments
     char *topic;                        // whose; own copy

@@ -8,13 +8,18 @@
 #define REMOVAL_THREADS_MAX 32 // freeing blocks mostly waits for the disk
 #define REMOVALS_PER_THREAD 64 // fewer are not worth a thread
 
-static void defer_deletion(struct replica_manager *m, struct pending_deletion *d, int64_t delay_ms)
+static void put_back(struct replica_manager *m, struct pending_deletion *d)
 {
-    d->due = node_clock(m->env->node) + (mono_us)(delay_ms > 0 ? delay_ms : 0) * 1000;
     mutex_lock(&m->lock);
     d->next = m->pending_deletions;
     m->pending_deletions = d;
     mutex_unlock(&m->lock);
+}
+
+static void defer_deletion(struct replica_manager *m, struct pending_deletion *d, int64_t delay_ms)
+{
+    d->due = node_clock(m->env->node) + (mono_us)(delay_ms > 0 ? delay_ms : 0) * 1000;
+    put_back(m, d);
 }
 
 struct pending_deletion *replica_defer_deletion_begin_locked(struct partition *p,
@@ -37,6 +42,7 @@ struct pending_deletion *replica_defer_deletion_begin_locked(struct partition *p
 void replica_defer_deletion_finish(struct replica_manager *m, struct pending_deletion *d)
 {
     (void)replica_removed_keep(m->env, &d->segments);
+    d->grace_end = node_clock(m->env->node) + ((mono_us)d->grace_ms * 1000);
     defer_deletion(m, d, d->grace_ms > 0 ? d->grace_ms : d->files.delay_ms);
 }
 
@@ -77,17 +83,23 @@ struct removal {
     struct pending_deletion *due; // under the manager's lock
 };
 
-// An event may have arrived since. If the replica has left, the path may be another log's by now. True: the
-// segments have yet to wait.
-static bool review_segments(struct replica_manager *m, struct pending_deletion *d)
+// An event may have arrived since. If the replica has left, the path may be another log's by now. False: try
+// again.
+static bool keep_for_undo(struct replica_manager *m, struct pending_deletion *d)
 {
     const struct segments_owner *owner = &d->segments.owner;
     struct partition *p = replica_manager_find(m, &owner->topic, owner->index);
-    if (p != NULL && p->dir == owner->dir) {
-        bool is_done = replica_removed_keep(m->env, &d->segments);
-        d->rest_ms = is_done || d->rest_ms > 0 ? d->rest_ms : REMOVED_GRACE_MS;
-    }
+    bool is_done = p == NULL || p->dir != owner->dir || replica_removed_keep(m->env, &d->segments);
     partition_unref(p);
+    return is_done;
+}
+
+// True: the segments have yet to wait.
+static bool review_segments(struct replica_manager *m, struct pending_deletion *d)
+{
+    const struct segments_owner *owner = &d->segments.owner;
+    if (!keep_for_undo(m, d) && d->rest_ms <= 0)
+        d->rest_ms = REMOVED_GRACE_MS;
     return d->rest_ms > 0 && owner->dir != NULL && !log_dir_is_full(owner->dir);
 }
 
@@ -159,24 +171,45 @@ static bool is_in_the_way(struct replica_manager *m, const struct pending_deleti
     return is_on_full_disk(m, d) || holds_up_a_move(m, d) || holds_up_a_restore(m, d);
 }
 
+// Segments can leave a log before the broker hears of their trim. A start removes all such files, so a crash
+// would leave nothing to undo. So they are kept as soon as the event is there, not when their grace ends.
+static bool may_have_late_event(struct replica_manager *m, const struct pending_deletion *d, mono_us now)
+{
+    return now < d->grace_end && replica_removed_has_news(m->env, &d->segments);
+}
+
+static void keep_for_late_events(struct replica_manager *m, struct pending_deletion *list)
+{
+    while (list != NULL) {
+        struct pending_deletion *d = list;
+        list = d->next;
+        (void)keep_for_undo(m, d); // the end of the grace tries again
+        put_back(m, d);
+    }
+}
+
 void replica_removal_run(struct replica_manager *m)
 {
     mono_us now = node_clock(m->env->node);
     struct removal r = {.manager = m};
+    struct pending_deletion *with_news = NULL;
     unsigned count = 0;
     mutex_lock(&m->lock);
     for (struct pending_deletion **at = &m->pending_deletions; *at != NULL;) {
         struct pending_deletion *d = *at;
-        if (d->due > now && (d->has_failed || !is_in_the_way(m, d))) {
+        bool is_due = d->due <= now || (!d->has_failed && is_in_the_way(m, d));
+        if (!is_due && !may_have_late_event(m, d, now)) {
             at = &d->next;
-        } else {
-            *at = d->next;
-            d->next = r.due;
-            r.due = d;
-            count++;
+            continue;
         }
+        struct pending_deletion **list = is_due ? &r.due : &with_news;
+        *at = d->next;
+        d->next = *list;
+        *list = d;
+        count += is_due;
     }
     mutex_unlock(&m->lock);
+    keep_for_late_events(m, with_news);
     unsigned threads = 1 + count / REMOVALS_PER_THREAD;
     node_run_parallel(m->env->node, "remove", threads < REMOVAL_THREADS_MAX ? threads : REMOVAL_THREADS_MAX,
                       remove_cb, &r);

@@ -123,8 +123,8 @@ const struct excuse_row excuse_table[EXCUSES] = {
         {
             .name = "late-event",
             .cause =
-                "a trim goes ahead three seconds before a controller has stored it, or one second before "
-                "that if the brokers with its segments restart meanwhile",
+                "a controller stores a trim more than three seconds late, or more than one second late while "
+                "the brokers with its segments restart",
             .scope = "that partition of that event",
             .ends = "with that event",
             .row = "A trim while no controller answers",

@@ -328,7 +328,8 @@ static void see_log_starts(struct trim_user *u)
     u->looked_ms = client_now_ms(u->client);
 }
 
-// Segments that left a log before their event are kept only when their grace ends, and a start removes them.
+// Segments that left a log before their event are kept only once the broker has heard of it, and a start
+// removes them.
 static void see_restarts(struct trim_user *u)
 {
     uint64_t now = client_now_ms(u->client);

@@ -438,6 +438,15 @@ bool replica_removed_keep(const struct broker_env *env, struct pending_segments 
     return true;
 }
 
+bool replica_removed_has_news(const struct broker_env *env, const struct pending_segments *pending)
+{
+    struct replica_removed *r = env->removed_records;
+    mutex_lock(&r->lock);
+    bool has_news = pending->seen != r->version;
+    mutex_unlock(&r->lock);
+    return has_news;
+}
+
 static bool is_of_replica(const struct pending_segments *pending, const struct partition *p)
 {
     const struct segments_owner *owner = &pending->owner;
