@@ -41,7 +41,7 @@ static void start_voters(struct run *r, const struct problem_subject *s)
 }
 
 // After a power cut, a new process can wait for a whole session of the registered one.
-static bool is_registered(const struct sim_node *n, const struct image_broker *b)
+bool run_is_registered(const struct sim_node *n, const struct image_broker *b)
 {
     return n->server && n->server->lifecycle &&
            uuid_equal(broker_lifecycle_incarnation(n->server->lifecycle), b->incarnation);
@@ -55,7 +55,7 @@ static bool start_replicas(struct run *r, const struct image_partition *p)
         const struct image_broker *b = image_broker(image_of(r), partition_replicas(p)[i]);
         if (!image_broker_active(b))
             run_start_forgotten(r, sim_broker(&r->sim, partition_replicas(p)[i]));
-        available &= image_broker_active(b) && is_registered(sim_broker(&r->sim, b->id), b) &&
+        available &= image_broker_active(b) && run_is_registered(sim_broker(&r->sim, b->id), b) &&
                      (unsigned)b->log_dirs_count == sim_broker(&r->sim, b->id)->dirs_count;
     }
     return available;
