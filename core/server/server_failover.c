@@ -49,6 +49,8 @@ static void peers_changed(void *data, broker_id id, enum peer_state state)
     // itself, and then the heartbeat unfences it.
     if (s->lifecycle)
         broker_lifecycle_hurry(s->lifecycle);
+    if (state == PEER_ALIVE)
+        replica_fetchers_peer_is_back(s->fetchers, id);
     if (s->config->quick_isr_ms > 0)
         isr_proposals_review(s->proposals);
     if (s->config->quick_fencing_ms > 0) {

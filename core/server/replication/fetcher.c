@@ -14,6 +14,7 @@
 
 #define CONNECT_TIMEOUT_MS 5000 // a new attempt finds a repaired network sooner than TCP's retransmissions
 #define QUIET_FAILURES 8        // about 250 ms of attempts: ordinary during a failover
+#define OVERDUE_MS 2000         // beyond the wait of a fetch; TCP resumes soon after a shorter outage
 #define LOG_PERIOD_US 30000000  // a fetcher logs LOG_LINES warnings in this time
 #define LOG_LINES 5
 #define IDLE_WAIT_MS_PER_BROKER 80
@@ -28,6 +29,12 @@ static uint32_t response_timeout_ms(const struct fetcher *f)
     int64_t ms = (int64_t)c->replica_socket_timeout_ms +
                  (f->was_empty ? f->idle_wait_ms : c->replica_fetch_wait_ms_max);
     return ms > 0 ? (uint32_t)ms : 1;
+}
+
+static void expect_response(struct fetcher *f)
+{
+    f->pending.since = node_now(f->loop);
+    peer_line_expect(&f->line, response_timeout_ms(f));
 }
 
 bool fetcher__may_log(struct fetcher *f)
@@ -63,7 +70,7 @@ void fetcher__send(struct fetcher *f, int16_t api, int16_t version, struct rope 
     int32_t correlation = peer_line_send(&f->line, api, version, body);
     if (f->pending.count++ == 0) {
         f->pending.correlation = correlation;
-        peer_line_expect(&f->line, response_timeout_ms(f));
+        expect_response(f);
     }
     arena_reset(&f->arena);
 }
@@ -224,9 +231,10 @@ static int line_answer(struct peer_line *l, int32_t correlation, struct slice fr
     if (f->pending.count == 0)
         return 0;
     if (correlation != f->pending.correlation) { // the response to an interruption
-        peer_line_expect(l, response_timeout_ms(f));
+        expect_response(f);
         return 0;
     }
+    f->was_redialed = false;
     f->response.took = node_now(f->loop) - f->pending.sent;
     f->response.wait_us = (mono_us)f->pending.wait_ms * 1000;
     if (!fetcher__is_pipelined(f) && (f->round_trip == 0 || f->response.took < f->round_trip))
@@ -243,7 +251,7 @@ static int line_answer(struct peer_line *l, int32_t correlation, struct slice fr
     if (err == 0) {
         f->pending.correlation = peer_line_correlation_after(correlation);
         if (--f->pending.count > 0)
-            peer_line_expect(l, response_timeout_ms(f));
+            expect_response(f);
         f->owner->answered(f->owner, f, node_clock(f->broker->node) - began);
         fetcher_advance(f);
     }
@@ -257,6 +265,22 @@ static void line_lost(struct peer_line *l, int err, bool was_ready)
     if (err == ERR_TIMEOUT && was_ready)
         fetcher__mark_behind(f);
     fetcher__back_off(f, err_text(err));
+}
+
+// After a long outage, TCP may wait as long again before it resends a request or a response. The other
+// connections to the leader work by then, so the leader keeps this replica in its ISRs, and writes wait for
+// it. So an overdue connection is replaced. A large response on a narrow link looks the same, and must arrive
+// in the end, so the next connection is not replaced before its first response.
+void fetcher_redial_overdue(struct fetcher *set)
+{
+    for (struct fetcher *f = set; f < set + FETCHER_KINDS; f++) {
+        mono_us due = f->pending.since + (((mono_us)f->pending.wait_ms + OVERDUE_MS) * 1000);
+        if (f->pending.count == 0 || f->was_redialed || node_now(f->loop) < due)
+            continue;
+        disconnect(f);
+        f->was_redialed = true;
+    }
+    fetcher_advance_set(set);
 }
 
 static const struct peer_line_ops line_ops = {.ready = line_ready, .answer = line_answer, .lost = line_lost};

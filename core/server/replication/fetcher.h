@@ -180,6 +180,7 @@ struct fetcher {
         int16_t api, version;       // of the requests
         int32_t correlation;        // of the oldest; the others follow it
         mono_us sent;               // the last one
+        mono_us since;              // the oldest was sent, or the last response came
         int32_t wait_ms;            // Fetch: for which the leader may wait for records
         enum followed_state asking; // ListOffsets: the state of the partitions it names
     } pending;
@@ -189,6 +190,7 @@ struct fetcher {
     } response;          // the one that is being read
     struct pipeline_follower pipeline;
     mono_us round_trip;         // the shortest on this connection; 0 none yet
+    bool was_redialed;          // by fetcher_redial_overdue, since the last response
     bool was_slow;              // the last response was large and late
     bool probes;                // the next fetch waits little, to show whether a catch-up delays it
     struct catch_up catch_up;   // if that is its kind
@@ -199,7 +201,7 @@ struct fetcher {
     struct log_limit log_limit; // of warnings
 };
 
-// fetcher.c: the connection. The first five functions take or return the first fetcher and act on the set.
+// fetcher.c: the connection. The first six functions take or return the first fetcher and act on the set.
 struct fetcher *fetcher_create(struct broker_loop *home, broker_id leader, unsigned lane,
                                struct fetcher_owner *owner);
 void fetcher_destroy(struct fetcher *f);
@@ -207,7 +209,8 @@ void fetcher_locate(struct fetcher *f,
                     const struct image *image); // takes the leader's address from the image
 bool fetcher_set_is_empty(const struct fetcher *f);
 void fetcher_advance_set(struct fetcher *f);
-void fetcher_advance(struct fetcher *f); // dials or sends what is due; call it after any change
+void fetcher_redial_overdue(struct fetcher *set); // the leader has just become reachable
+void fetcher_advance(struct fetcher *f);          // dials or sends what is due; call it after any change
 void fetcher__send(struct fetcher *f, int16_t api, int16_t version, struct rope *body);
 void fetcher__back_off(struct fetcher *f, const char *reason);
 bool fetcher__may_log(struct fetcher *f);

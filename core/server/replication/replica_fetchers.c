@@ -340,6 +340,37 @@ void replica_fetchers_cut(struct replica_fetchers *all, struct partition *p, bro
     node_loop_post(c->target->home->requests.loop, &c->task);
 }
 
+// ---- after an outage of the network ---------------------------------------------------------------------
+
+struct redial {
+    struct node_task task;        // to a loop
+    struct loop_fetchers *target; // that loop
+    broker_id leader;             // that answers probes again
+};
+
+static void redial_cb(struct node_task *t)
+{
+    struct redial *r = LIST_ENTRY(t, struct redial, task);
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&r->target->lanes, &at)) != NULL;) {
+        struct lane *lane = slot->value;
+        if (lane->id.leader == r->leader)
+            fetcher_redial_overdue(lane->set);
+    }
+    mem_free(r);
+}
+
+void replica_fetchers_peer_is_back(struct replica_fetchers *all, broker_id peer)
+{
+    mutex_lock(&all->lock);
+    for (struct loop_fetchers *l = all->loops; !all->stopping && l < all->loops + all->loops_count; l++) {
+        struct redial *r = mem_alloc(sizeof *r);
+        *r = (struct redial){.task.run = redial_cb, .target = l, .leader = peer};
+        node_loop_post(l->home->requests.loop, &r->task);
+    }
+    mutex_unlock(&all->lock);
+}
+
 // ---- life -----------------------------------------------------------------------------------------------
 
 struct replica_fetchers *replica_fetchers_start(struct broker *b)

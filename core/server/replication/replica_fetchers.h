@@ -13,6 +13,7 @@ struct replica_fetchers *replica_fetchers_start(struct broker *b); // before the
 void replica_fetchers_stop(struct replica_fetchers *all);          // once, before the loops end; any thread
 void replica_fetchers_free(
     struct replica_fetchers *all); // after they have ended, before broker_fini; NULL is allowed
+void replica_fetchers_peer_is_back(struct replica_fetchers *all, broker_id peer); // any thread
 // Has the partition's fetcher truncate or restart the log, unless it no longer follows `leader` in `epoch`.
 // The replica leaves the ISR, because it has acknowledged the records. Any thread.
 void replica_fetchers_cut(struct replica_fetchers *all, struct partition *p, broker_id leader,
