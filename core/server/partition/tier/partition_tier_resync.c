@@ -249,7 +249,8 @@ static int restart_locked(struct attempt *a)
     log_offset lost_from = loses_committed(a, shared) ? shared : -1;
     if (lost_from >= 0) // before the cut, as in partition_truncate.c
         partition_store_removal_locked(p, REPORT_TRUNCATED, lost_from, p->state.high_watermark);
-    if (a->checked_end < shared)
+    bool store_lacks_some = a->checked_end < shared;
+    if (store_lacks_some)
         shared = a->checked_end > start ? a->checked_end : start;
     a->cut = (struct partition_cut){
         .cutoff = {.reason = shared < p->state.high_watermark ? ASIDE_COMMITTED : ASIDE_UNCONFIRMED,
@@ -261,6 +262,8 @@ static int restart_locked(struct attempt *a)
         .data = a};
     if (p->mirror != NULL)
         describe_mirror_cut(a);
+    // These may be the last copies of their records, so a full disk makes the replica wait and not drop them.
+    a->cut.cutoff.needs_room |= store_lacks_some;
     int err = partition_cut_locked(p, &a->cut, &a->wl, a->why);
     if (lost_from >= 0 && a->cut.was_tried)
         partition_report_removal_locked(p, REPORT_TRUNCATED, lost_from, a->cut.old_high_watermark);
