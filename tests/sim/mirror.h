@@ -29,9 +29,10 @@ struct mirror_split {
     struct mirror_split *next; // an earlier one
     char topic[32];
     int32_t partition;
-    enum excuse why;               // the kind of that promotion
-    log_offset from;               // the lowest fork or cut; 0 while a fork is not known
-    log_offset forks[2];           // of each site; INT64_MAX: it was not promoted
+    enum excuse why;     // the kind of that promotion
+    log_offset from;     // the lowest fork or cut; 0 while a fork is not known
+    log_offset forks[2]; // of each site; INT64_MAX: it was not promoted
+    log_offset tails[2]; // where a site's earlier tail has stayed in spite of its cut; INT64_MAX: none has
     uint64_t promoted_ms[2];       // when each site was; 0: it was not
     uint64_t promised_until_ms;    // what was acknowledged before this time is on both
     const struct ledger_loss *cut; // that has ended it; NULL: none yet

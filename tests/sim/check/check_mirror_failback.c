@@ -92,7 +92,8 @@ static struct mirror_split *open_split(const struct mirror_pair *pair)
     *split = (struct mirror_split){.next = m->splits,
                                    .partition = pair->copy->partition,
                                    .why = kind_of_promotion(pair),
-                                   .forks = {INT64_MAX, INT64_MAX}};
+                                   .forks = {INT64_MAX, INT64_MAX},
+                                   .tails = {INT64_MAX, INT64_MAX}};
     memcpy(split->topic, pair->copy->topic, sizeof split->topic);
     split->promised_until_ms = split->why == EXCUSE_UNFENCED_PROMOTION ? m->planned_ms : 0;
     return m->splits = split;
@@ -104,7 +105,9 @@ static void forget_uncopied(const struct mirror_pair *pair)
 {
     struct sim *s = pair->sim;
     struct ledger_partition *p = pair->copy;
-    const struct partition *leader = sim_leader_of(s, p);
+    broker_id id = topic_partition(pair->topic, p->partition)->leader; // it has yet to hear of the new epoch
+    const struct partition *leader =
+        id >= 0 ? sim_node_replica(sim_broker(s, id), p->topic_id, p->partition) : NULL;
     bool may_be_short = s->plan->tiered || plan_has_event(s->plan, PLAN_DAMAGE);
     if (!leader || !may_be_short || pair->state.cut_epoch < 0 ||
         (log_offset)p->count > pair->state.cut_offset)
@@ -132,7 +135,13 @@ static void promoted(const struct mirror_pair *pair)
         split->promoted_ms[s->site] = world_now(s->world) / 1000;
     if (is_new || split->forks[s->site] < 0)
         split->forks[s->site] = pair->state.fork_offset;
-    log_offset lowest = split->forks[0] < split->forks[1] ? split->forks[0] : split->forks[1];
+    bool keeps_tail = pair->state.cut_epoch >= 0 && !pair->state.cut_done;
+    split->tails[s->site] = keeps_tail ? pair->state.cut_offset : INT64_MAX;
+    log_offset lowest = INT64_MAX;
+    for (unsigned site = 0; site < 2; site++) {
+        lowest = split->forks[site] < lowest ? split->forks[site] : lowest;
+        lowest = split->tails[site] < lowest ? split->tails[site] : lowest;
+    }
     split->from = lowest < 0 ? 0 : lowest;
 }
 

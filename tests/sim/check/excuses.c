@@ -103,7 +103,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
         {
             .name = "undeclared-copy",
             .cause = "files are copied in without the file `restored`, after a crash or the failure of a "
-                     "log directory, or to undo a restore that was never used",
+                     "log directory, to undo a restore that was never used, or from Kafka with the same end",
             .scope = "their batches below the highest start that was asked for or that a deleted log of "
                      "that name had, a last batch behind their only gap, and a remote prefix that they bring "
                      "along",

@@ -97,6 +97,9 @@ void sim_node_stop(struct sim_node *n);
 // The node's process is no more: a note. The cluster calls it for every death that the world tells of.
 void sim_node_gone(struct sim_node *n, enum sim_cause cause);
 bool sim_node_is_up(const struct sim_node *n);
+// Whether `b`, which may be NULL, is the registration of its present process. After a power cut, that process
+// can wait for a whole session of the former one.
+bool sim_node_is_registered(const struct sim_node *n, const struct image_broker *b);
 // The node is down. Wipes its disk and formats it anew, as an operator would: same node id, new directory
 // ids. A controller of a dynamic quorum joins later; a voter of a static one starts with --disk-replaced.
 void sim_node_wipe(struct sim_node *n);

@@ -270,6 +270,12 @@ bool sim_node_is_up(const struct sim_node *n)
     return n->server != NULL;
 }
 
+bool sim_node_is_registered(const struct sim_node *n, const struct image_broker *b)
+{
+    return b && n->server && n->server->lifecycle &&
+           uuid_equal(broker_lifecycle_incarnation(n->server->lifecycle), b->incarnation);
+}
+
 // ---- disks ----------------------------------------------------------------------------------------------
 void sim_node_wipe(struct sim_node *n)
 {

@@ -56,11 +56,12 @@ struct undo_user {
     bool exists;
     log_offset event; // of the last deletion, until its undo has ended; -1 none
     uint64_t looked_ms;
-    uint32_t was_hit;                // brokers whose disk was full or met another fault since, as bits by id
-    uint32_t is_hit;                 // the same at the last look
-    uint32_t was_unpowered;          // those that have had a power cut, in the whole run
-    uint32_t lacked_files;           // likewise for descriptors, without which a kept log gets no note
-    uint32_t was_down;               // brokers that were down or have started anew since
+    uint32_t was_hit;         // brokers whose disk was full or met another fault since, as bits by id
+    uint32_t is_hit;          // the same at the last look
+    uint32_t was_unpowered;   // those that have had a power cut, in the whole run
+    uint32_t lacked_files;    // likewise for descriptors, without which a kept log gets no note
+    uint32_t was_down;        // brokers that were down or have started anew since
+    uint32_t is_unregistered; // at the last look; such a process has no replicas yet, so it counts as down
     uint64_t lives[REPLICA_SET_IDS]; // of each broker at the last look
     uint64_t next_ms;                // of the next creation, deletion or undo
     bool last_pass;
@@ -106,8 +107,9 @@ struct recent_faults {
 
 static struct recent_faults see_faults(struct undo_user *u)
 {
-    struct recent_faults recent = {.hit = u->is_hit};
-    u->is_hit = 0;
+    const struct image *image = sim_reference_image(sim_checks_reference(u->sim->checks));
+    struct recent_faults recent = {.hit = u->is_hit, .down = u->is_unregistered};
+    u->is_hit = u->is_unregistered = 0;
     for (unsigned i = 0; i < sim_cluster_count(u->sim->cluster); i++) {
         const struct sim_node *n = sim_cluster_node(u->sim->cluster, i);
         if (n->id >= REPLICA_SET_IDS || n->superseded)
@@ -118,10 +120,13 @@ static struct recent_faults see_faults(struct undo_user *u)
         u->was_unpowered |= (uint32_t)(n->unpowered_until_ms > 0) << n->id;
         u->lacked_files |= (uint32_t)n->has_lacked_files << n->id;
         recent.down |= (uint32_t)(!n->running || !sim_node_is_up(n) || n->life != u->lives[n->id]) << n->id;
+        u->is_unregistered |= (uint32_t)!sim_node_is_registered(n, image ? image_broker(image, n->id) : NULL)
+                              << n->id;
         u->lives[n->id] = n->life;
     }
     u->looked_ms = client_now_ms(u->client);
     recent.hit |= u->is_hit;
+    recent.down |= u->is_unregistered;
     u->was_hit |= recent.hit;
     u->was_down |= recent.down;
     return recent;

@@ -40,13 +40,6 @@ static void start_voters(struct run *r, const struct problem_subject *s)
         run_start_forgotten(r, sim_cluster_node(r->sim.cluster, i));
 }
 
-// After a power cut, a new process can wait for a whole session of the registered one.
-bool run_is_registered(const struct sim_node *n, const struct image_broker *b)
-{
-    return n->server && n->server->lifecycle &&
-           uuid_equal(broker_lifecycle_incarnation(n->server->lifecycle), b->incarnation);
-}
-
 // `partitions explain` says to start the brokers that are down. Returns whether every replica is available.
 static bool start_replicas(struct run *r, const struct image_partition *p)
 {
@@ -55,7 +48,7 @@ static bool start_replicas(struct run *r, const struct image_partition *p)
         const struct image_broker *b = image_broker(image_of(r), partition_replicas(p)[i]);
         if (!image_broker_active(b))
             run_start_forgotten(r, sim_broker(&r->sim, partition_replicas(p)[i]));
-        available &= image_broker_active(b) && run_is_registered(sim_broker(&r->sim, b->id), b) &&
+        available &= image_broker_active(b) && sim_node_is_registered(sim_broker(&r->sim, b->id), b) &&
                      (unsigned)b->log_dirs_count == sim_broker(&r->sim, b->id)->dirs_count;
     }
     return available;
@@ -161,6 +154,14 @@ static void enlarge_disk(struct run *r, const struct problem_subject *s)
     }
 }
 
+// The retention that was lowered by mistake is shorter than a late retry. Its undo must come first.
+static void restore_retention(struct run *r, const struct problem_subject *s)
+{
+    if (r->faults_over && !sim_load_awaits_removed(r->sim.load) &&
+        slice_equal_str(s->topic, PLAN_TRIM_TOPIC_NAME))
+        sim_load_configure(r->sim.load, PLAN_TRIM_TOPIC_NAME, -1, "retention.ms", NULL);
+}
+
 static void remove_throttle(struct run *r, const struct problem_subject *s)
 {
     sim_load_configure(r->sim.load, NULL, s->node, "follower.replication.throttled.rate", NULL);
@@ -203,6 +204,7 @@ static const struct {
     [PROBLEM_AUTOPILOT_PAUSED] = {"autopilot resume", resume_autopilot},
     [PROBLEM_CLOCK_AHEAD] = {"set the clocks right", set_clocks},
     [PROBLEM_TINY_THROTTLE] = {"remove the broker's replication throttle", remove_throttle},
+    [PROBLEM_EXPIRED_ON_ARRIVAL] = {"a longer retention.ms", restore_retention},
     [PROBLEM_CLEANUP_PAUSED] = {"cleanup resume", resume_cleanup},
 };
 

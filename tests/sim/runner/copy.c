@@ -258,7 +258,7 @@ static void excuse_undeclared(struct run *r, const struct image_partition *p)
         book->trimmed++;
 }
 
-static void judge_undeclared(struct run *r, const struct image_partition *p, bool undoes_unused_copy)
+static void judge_undeclared(struct run *r, const struct image_partition *p, bool looks_alike)
 {
     struct run_copies *c = r->copies;
     c->has_killed |= (c->event->b & PLAN_COPY_AFTER_KILL) != 0;
@@ -266,7 +266,7 @@ static void judge_undeclared(struct run *r, const struct image_partition *p, boo
     bool crashes = c->has_killed || plan_has_event(r->sim.plan, PLAN_CRASH) || has_unclean_directory(r, p);
     c->book.may_pass_for_own = false;
     c->yet_to_notice = 0;
-    if (is_undeclared && (crashes || undoes_unused_copy))
+    if (is_undeclared && (crashes || looks_alike))
         excuse_undeclared(r, p);
     else if (is_undeclared)
         for (int32_t i = 0; i < p->replicas_count; i++)
@@ -319,9 +319,34 @@ static void end_restore(struct run *r)
     r->copies->event = NULL;
 }
 
+static log_offset end_of(const struct copied_file *files)
+{
+    log_offset end = 0;
+    for (const struct copied_file *f = files; f; f = f->next)
+        for (struct batch_iter it = batch_iter_of(slice_of(f->bytes, is_segment(f) ? f->size : 0));
+             batch_iter_next(&it);)
+            end = batch_next_offset(it.batch);
+    return end;
+}
+
+// Kafka's files have no `checksums`. If they end where a broker's own log does, that broker takes them for
+// its own log after some time under Kafka, and keeps its log start.
+static bool ends_like_a_replica(struct run *r, const struct image_partition *p,
+                                const struct copied_file *files)
+{
+    bool found = false;
+    for (int32_t i = 0; i < p->replicas_count; i++) {
+        struct copied_file *own = take_files(r, sim_broker(&r->sim, partition_replicas(p)[i]));
+        found |= end_of(own) == end_of(files);
+        free_files(&own);
+    }
+    return found;
+}
+
 static void restore(struct run *r, const struct image_partition *p)
 {
     struct run_copies *c = r->copies;
+    bool looks_alike = c->event->a == PLAN_COPY_KAFKA && ends_like_a_replica(r, p, c->chosen);
     free_files(&c->displaced);
     c->displaced = take_files(r, sim_broker(&r->sim, partition_replicas(p)[0]));
     for (int32_t i = 0; i < p->replicas_count; i++)
@@ -330,7 +355,7 @@ static void restore(struct run *r, const struct image_partition *p)
     bool undoes_unused_copy =
         c->event->a == PLAN_COPY_NEWER && c->book.restored > 0 && c->book.count == c->book.restored;
     owe_files(&c->book, c->chosen);
-    judge_undeclared(r, p, undoes_unused_copy);
+    judge_undeclared(r, p, looks_alike || undoes_unused_copy);
     c->book.epoch = p->epoch;
     r->sim.counts[PLAN_COPY]++;
     sim_note(&r->sim, &(struct sim_note){.kind = NOTE_FAULT, .client = -1, .event = c->event});

@@ -147,7 +147,7 @@ static bool has_replaced_process(struct run *r)
     const struct image *image = sim_committed(&r->sim);
     for (const struct image_broker *b = NULL; (b = image_broker_next(image, b)) != NULL;) {
         const struct sim_node *n = sim_broker(&r->sim, b->id);
-        if (n && !b->fenced && n->server && n->server->lifecycle && !run_is_registered(n, b))
+        if (n && !b->fenced && n->server && n->server->lifecycle && !sim_node_is_registered(n, b))
             return true;
     }
     return false;
