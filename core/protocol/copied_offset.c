@@ -62,6 +62,16 @@ bool kp_tag_get_replaced_offset(const struct kp_unknown_tags *tags, log_offset *
     return get_number(tags, KP_TAG_REPLACED_OFFSET, offset);
 }
 
+void kp_tag_add_copied_start(struct kp_unknown_tags *tags, log_offset offset, struct arena *arena)
+{
+    add_number(tags, KP_TAG_COPIED_START, offset, arena);
+}
+
+bool kp_tag_get_copied_start(const struct kp_unknown_tags *tags, log_offset *offset)
+{
+    return get_number(tags, KP_TAG_COPIED_START, offset);
+}
+
 void kp_tag_add_copy_id(struct kp_unknown_tags *tags, struct uuid id, struct arena *arena)
 {
     kp_tag_add(tags, KP_TAG_COPY_ID, slice_of(id.b, sizeof id.b), arena);

@@ -40,4 +40,9 @@ bool kp_tag_get_copy_id(const struct kp_unknown_tags *tags, struct uuid *id);
 // the layout.
 #define KP_TAG_BEFORE_DRILL 10034
 
+// ShareSnapshotValue: the start offset that the share partition was last given while its topic was a copy.
+#define KP_TAG_COPIED_START 10038
+void kp_tag_add_copied_start(struct kp_unknown_tags *tags, log_offset offset, struct arena *arena);
+bool kp_tag_get_copied_start(const struct kp_unknown_tags *tags, log_offset *offset);
+
 #endif

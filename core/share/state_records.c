@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writes and replays the records of __share_group_state: snapshots, updates and tombstones.
+#include "core/protocol/copied_offset.h"
 #include "core/protocol/gen/share_snapshot_key.h"
 #include "core/protocol/gen/share_snapshot_value.h"
 #include "core/protocol/gen/share_update_key.h"
@@ -36,16 +37,18 @@ void share_records__snapshot(struct shard *s, struct share_entry *e)
     snapshot_batch *batches = arena_alloc(&s->scratch, (size_t)e->state.batches_count * sizeof *batches);
     for (int32_t i = 0; i < e->state.batches_count; i++)
         batches[i] = (snapshot_batch)SHARE_BATCH_TO_WIRE(e->state.batches[i]);
-    add_snapshot(s, e,
-                 &(struct kp_share_snapshot_value){.snapshot_epoch = e->snapshot_epoch,
-                                                   .state_epoch = e->state.state_epoch,
-                                                   .leader_epoch = e->state.leader_epoch,
-                                                   .start_offset = e->state.start,
-                                                   .create_timestamp = e->changed,
-                                                   .write_timestamp = s->wall,
-                                                   .state_batches = batches,
-                                                   .state_batches_count = e->state.batches_count,
-                                                   .delivery_complete_count = e->state.complete});
+    struct kp_share_snapshot_value value = {.snapshot_epoch = e->snapshot_epoch,
+                                            .state_epoch = e->state.state_epoch,
+                                            .leader_epoch = e->state.leader_epoch,
+                                            .start_offset = e->state.start,
+                                            .create_timestamp = e->changed,
+                                            .write_timestamp = s->wall,
+                                            .state_batches = batches,
+                                            .state_batches_count = e->state.batches_count,
+                                            .delivery_complete_count = e->state.complete};
+    if (e->copied_start >= 0)
+        kp_tag_add_copied_start(&value.unknown_tags, e->copied_start, &s->scratch);
+    add_snapshot(s, e, &value);
 }
 
 void share_records__update(struct shard *s, struct share_entry *e, struct share_batches changed)
@@ -110,6 +113,8 @@ static void replay_snapshot(struct shard *s, const struct kp_share_snapshot_key 
     share_entry__set(s, e, &state);
     e->snapshot_epoch = value->snapshot_epoch;
     e->changed = value->create_timestamp;
+    if (!kp_tag_get_copied_start(&value->unknown_tags, &e->copied_start))
+        e->copied_start = SHARE_UNSET;
     e->updates = 0;
 }
 

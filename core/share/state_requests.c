@@ -47,18 +47,31 @@ static bool predates_cut(const struct mirrored_partition *p, const struct share_
     return p->cut_kind != CUT_OF_RECOPY && state->leader_epoch < p->cut_epoch;
 }
 
+// What the mirror lowers a group's start to after a cut. A drill does no real work, and aborts transactions
+// that the source may commit, so its progress below the cut is void too. Without a copied start, a group that
+// has been read here goes back to the beginning, unless it may date from real writes here.
+static log_offset limit_after_cut(const struct shard *s, const struct share_key *key,
+                                  const struct mirrored_partition *p, const struct share_entry *e)
+{
+    struct mirrored_topic origin;
+    if (p->cut_kind != CUT_OF_DRILL || !mirrored_topic_of(s->image, key->topic_id, &origin))
+        return p->cut_offset;
+    if (e->copied_start >= 0)
+        return e->copied_start < p->cut_offset ? e->copied_start : p->cut_offset;
+    return origin.adopted == 0 && e->state.leader_epoch > 0 ? 0 : p->cut_offset;
+}
+
 // The promotion, unless the copy is known never to have been cut. The mirror lowers a group's start after a
-// cut, but a promotion may come first. The group would skip what was copied in between, so the cut counts
-// then.
+// cut, but a promotion may come first. The group would then skip records, so the mirror's limit counts here.
 static struct history_entry fork_of(const struct shard *s, const struct share_key *key,
-                                    const struct share_state *state)
+                                    const struct share_entry *e)
 {
     struct mirrored_partition p = mirrored_partition_in(s->image, key->topic_id, key->partition);
     if (p.mode == MIRROR_MODE_PROMOTED && p.fork_kind != FORK_OF_ORIGINAL && p.cut_epoch < 0)
         return (struct history_entry){.epoch = -1, .offset = -1};
     struct history_entry fork = promotion_of(&p);
-    if (predates_cut(&p, state) && p.cut_offset < fork.offset)
-        fork.offset = p.cut_offset;
+    log_offset limit = predates_cut(&p, &e->state) ? limit_after_cut(s, key, &p, e) : fork.offset;
+    fork.offset = limit < fork.offset ? limit : fork.offset;
     return fork;
 }
 
@@ -89,6 +102,8 @@ static int16_t initialize(struct shard *s, struct shard_call *call, const struct
     if (may_be_beyond_fork(fork, &e->state)) // but this start was chosen after the promotion
         e->state.leader_epoch = fork.epoch;
     e->initial_start = in->start;
+    if (in->start >= 0 && (p.mode == MIRROR_MODE_COPY || p.mode == MIRROR_MODE_WAITING))
+        e->copied_start = in->start;
     e->changed = s->wall;
     share_records__snapshot(s, e);
     return KE_NONE;
@@ -119,7 +134,7 @@ static int16_t limit_to_fork(struct shard *s, struct shard_call *call, const str
     if (mirrored_partition_in(s->image, key->topic_id, key->partition).mode == MIRROR_MODE_COPY &&
         reader > image_partition(s->image, key->topic_id, key->partition)->epoch)
         return shard_refuse(call, KE_COORDINATOR_LOAD_IN_PROGRESS, "The partition may have been promoted.");
-    struct history_entry fork = fork_of(s, key, &e->state);
+    struct history_entry fork = fork_of(s, key, e);
     if (reader < fork.epoch || !may_be_beyond_fork(fork, &e->state))
         return KE_NONE;
     if (fork.offset < 0)
@@ -205,7 +220,7 @@ static void summarize(const struct shard *s, struct shard_call *call, const stru
                       const struct share_entry *e, struct share_state *out)
 {
     *out = e ? e->state : (struct share_state){.start = SHARE_UNSET, .complete = SHARE_UNSET};
-    struct history_entry fork = fork_of(s, key, out);
+    struct history_entry fork = e ? fork_of(s, key, e) : (struct history_entry){.epoch = -1, .offset = -1};
     if (may_be_beyond_fork(fork, out) && fork.offset >= 0) {
         out->start = start_within(fork, out);
         out->complete = 0;

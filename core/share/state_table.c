@@ -43,7 +43,7 @@ struct share_entry *share_table__add(struct shard *s, const struct share_key *ke
     struct share_entry *e = mem_zalloc(sizeof *e + NAME_PREFIX_BYTES + key->group.len);
     struct slice name = write_name(e->name, key);
     e->name_bytes = (uint32_t)name.len;
-    e->state.start = e->initial_start = SHARE_UNSET;
+    e->state.start = e->initial_start = e->copied_start = SHARE_UNSET;
     e->snapshot_epoch = -1; // so that the first snapshot gets 0
     hmap_put(&t->entries, name, e);
     list_add_tail(&t->order, &e->link);

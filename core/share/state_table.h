@@ -17,8 +17,9 @@ struct share_entry {
     int32_t snapshot_epoch;   // of the last snapshot
     int32_t updates;          // records since then
     time_ms changed;          // when a change last caused a snapshot
-    log_offset
-        initial_start; // that its last initialization asked for; not stored, so SHARE_UNSET after a load
+    // The start that its last initialization asked for. It is not stored, so it is SHARE_UNSET after a load.
+    log_offset initial_start;
+    log_offset copied_start; // the last that it got while its topic was a mirror's copy; SHARE_UNSET: none
     uint32_t name_bytes;
     uint8_t name[]; // topic id, partition, group
 };
