@@ -162,6 +162,10 @@ static struct follower_action check_start(const struct follower_position *at, en
         return follower_full_resync(offset, "this replica or the leader was restored from a copy");
     if (error == KE_TOPIC_AUTHORIZATION_FAILED || error == KE_CORRUPT_MESSAGE) // no answer is ever to be had
         return step(FOLLOWER_ACCEPT_START);
+    // Replication must go on without the object store, and only a new copy is sure to lack nothing.
+    if (error == KE_REQUEST_TIMED_OUT && asked == FOLLOWER_ASK_UNEXPIRED)
+        return follower_full_resync(at->leader_start,
+                                    "it lacks the leader's oldest records, whose age is not known");
     if (error != KE_NONE)
         return on_error(error, why);
     if (offset < 0 || offset >= at->log_start)

@@ -8,6 +8,8 @@
 #include "core/protocol/gen/list_offsets_response.h"
 
 #define VERSION_MIN 4 // checks the leader epoch
+#define STORE_WAIT_MS                                                                                        \
+    200 // a search by time may need the object store, and holds up all fetches of the connection
 #define TIMESTAMP_LATEST (-1)
 #define TIMESTAMP_EARLIEST (-2)
 
@@ -57,6 +59,7 @@ void fetcher__send_list_offsets(struct fetcher *f)
     struct kp_list_offsets_request request;
     kp_list_offsets_request_init(&request);
     request.replica_id = f->broker->settings.id;
+    request.timeout_ms = STORE_WAIT_MS;
     request.topics = arena_alloc(&f->arena, f->count * sizeof *request.topics);
     f->pending.asking = asking(f);
     f->pending.depth = 1;

@@ -266,6 +266,7 @@ static void a_log_start_above_the_leaders_needs_expired_records_in_between(void 
     from.leader_start = a.offset;
     assert_int_equal(follower_on_offset(&from, a.step, KE_NONE, -1, NULL).step, FOLLOWER_ACCEPT_START);
     assert_int_equal(follower_on_offset(&from, a.step, KE_NONE, 7, NULL).step, FOLLOWER_ACCEPT_START);
+    assert_non_null(follower_on_offset(&from, a.step, KE_REQUEST_TIMED_OUT, -1, NULL).full_resync);
     a = follower_on_offset(&from, a.step, KE_NONE, 6, NULL);
     assert_non_null(a.full_resync);
     assert_int_equal(a.offset, 3);
