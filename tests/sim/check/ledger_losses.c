@@ -45,6 +45,15 @@ bool ledger__is_copy(const struct sim_ledger *l, const struct ledger_partition *
            pair.state.mode == MIRROR_MODE_COPY;
 }
 
+// A tail that waits for its cut is none of the other site's records.
+static log_offset committed_without_tail(struct sim *s, const struct ledger_partition *p)
+{
+    struct mirror_pair pair;
+    bool awaits_cut = s->mirror && mirror_pair_named(s, p->topic, p->partition, &pair) && pair.copy == p &&
+                      pair.state.cut_epoch >= 0 && !pair.state.cut_done;
+    return awaits_cut && pair.state.cut_offset < p->committed ? pair.state.cut_offset : p->committed;
+}
+
 // That site keeps what it has now, and can no longer count on this one for what it has lost itself.
 static void compare_with_other_site(struct sim_ledger *l, const struct ledger_partition *p,
                                     struct ledger_loss *loss)
@@ -57,8 +66,8 @@ static void compare_with_other_site(struct sim_ledger *l, const struct ledger_pa
         return;
     if (ledger__is_copy(l, p))
         loss->kept_to = INT64_MAX;
-    else if (other->committed > loss->from)
-        loss->kept_to = other->committed;
+    else if (committed_without_tail(peer, other) > loss->from)
+        loss->kept_to = committed_without_tail(peer, other);
     bool takes_records = loss->why == EXCUSE_NONE || loss->from < p->committed;
     for (struct ledger_loss *earlier = other->losses; earlier && takes_records; earlier = earlier->next)
         if (earlier->kept_to > loss->from)
