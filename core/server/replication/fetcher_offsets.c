@@ -4,12 +4,14 @@
 
 #include "core/metadata/image.h"
 #include "core/protocol/gen/apis.h"
+#include "core/protocol/gen/errors.h"
 #include "core/protocol/gen/list_offsets_request.h"
 #include "core/protocol/gen/list_offsets_response.h"
 
 #define VERSION_MIN 4 // checks the leader epoch
 #define STORE_WAIT_MS                                                                                        \
     200 // a search by time may need the object store, and holds up all fetches of the connection
+#define STORE_TRIES 6 // the leader's download goes on meanwhile, so a store that works answers one of them
 #define TIMESTAMP_LATEST (-1)
 #define TIMESTAMP_EARLIEST (-2)
 
@@ -84,6 +86,10 @@ static void read_topic(struct fetcher *f,
         struct followed *e = fetcher__find(f, topic_id(known), p->partition_index);
         if (!e || !e->asked || e->state != f->pending.asking)
             continue;
+        if (p->error_code == KE_REQUEST_TIMED_OUT && e->failures + 1 < STORE_TRIES) {
+            followed__retry(e, "the leader waits for the object store");
+            continue;
+        }
         struct errmsg why = {""};
         struct follower_action action = follower_on_offset(&e->at, asked, p->error_code, p->offset, &why);
         followed__act(e, &action, &why);
