@@ -131,10 +131,14 @@ static int16_t check_leader(struct shard_call *call, const struct share_entry *e
 static int16_t limit_to_fork(struct shard *s, struct shard_call *call, const struct share_key *key,
                              struct share_entry *e, leader_epoch reader)
 {
-    if (mirrored_partition_in(s->image, key->topic_id, key->partition).mode == MIRROR_MODE_COPY &&
+    struct mirrored_partition p = mirrored_partition_in(s->image, key->topic_id, key->partition);
+    if (p.mode == MIRROR_MODE_COPY &&
         reader > image_partition(s->image, key->topic_id, key->partition)->epoch)
         return shard_refuse(call, KE_COORDINATOR_LOAD_IN_PROGRESS, "The partition may have been promoted.");
     struct history_entry fork = fork_of(s, key, e);
+    // The workers of a drill may outlast it, and this read would make their state look newer than the cut.
+    if (p.mode == MIRROR_MODE_COPY && p.cut_kind == CUT_OF_DRILL && predates_cut(&p, &e->state))
+        fork = (struct history_entry){.epoch = p.cut_epoch, .offset = limit_after_cut(s, key, &p, e)};
     if (reader < fork.epoch || !may_be_beyond_fork(fork, &e->state))
         return KE_NONE;
     if (fork.offset < 0)
