@@ -330,16 +330,17 @@ def test_the_stock_tools_reassign_and_read_a_log_with_a_plan(cluster, tmp_path):
     assert '"resourceName":"plan.running"' in dumped and 'Error at' not in dumped
 
 
-def test_a_move_does_not_count_in_the_replication_factor(cluster, tmp_path):
+@pytest.mark.parametrize(('target', 'factor'), [('11,13', 2), ('11,12,13', 3)])
+def test_the_replication_factor_during_a_move_is_that_of_its_target(cluster, tmp_path, target, factor):
     brokers = replicated.start(cluster)
     create_filled(brokers, [[11, 12]])
-    run(brokers, 'partitions move events 0 --to 11,13 --throttle 1kB')
+    run(brokers, f'partitions move events 0 --to {target} --change-factor --throttle 1kB')
     kraft.wait_for('the new replica', lambda: 13 in ask(brokers, 'topics describe events')[0]['partitions'][0]['replicas'])
-    assert [row['replication_factor'] for row in ask(brokers, 'topics list')] == [2]
-    assert 'replicationFactor: 2' in run(brokers, 'export').stdout
+    assert [row['replication_factor'] for row in ask(brokers, 'topics list')] == [factor]
+    assert f'replicationFactor: {factor}' in run(brokers, 'export').stdout
     run(brokers, 'backup create', tmp_path / 'backup', 'events')
     run(brokers, 'backup restore', tmp_path / 'backup', 'events', '--as', 'restored')
-    assert len(ask(brokers, 'topics describe restored')[0]['partitions'][0]['replicas']) == 2
+    assert len(ask(brokers, 'topics describe restored')[0]['partitions'][0]['replicas']) == factor
 
 
 def test_a_move_makes_no_partition_under_replicated(cluster):

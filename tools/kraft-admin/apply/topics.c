@@ -443,14 +443,14 @@ static json_t *typed_value(const char *text)
     return config_read_bool(slice_str(text), &truth) ? json_boolean(truth) : json_string(text);
 }
 
-// Without the replicas that moves add, or applying the export would raise the factor. 0 if the partitions
+// Without the replicas that moves remove, or applying the export would raise the factor. 0 if the partitions
 // differ.
-static int32_t original_factor_of(const listed_topic *t, const json_t *moves)
+static int32_t final_factor_of(const listed_topic *t, const json_t *moves)
 {
     int32_t factor = 0;
     for (int32_t i = 0; i < t->partitions_count; i++) {
         const json_t *move = topic_moves_find(moves, t->name, t->partitions[i].partition_index);
-        int32_t count = move_count_original(move, BROKER_LIST(&t->partitions[i], replica_nodes));
+        int32_t count = move_count_final(move, t->partitions[i].replica_nodes_count);
         if (i > 0 && count != factor)
             return 0;
         factor = count;
@@ -484,7 +484,7 @@ static int export_topics(struct admin *a, json_t *entries)
             json_object_set_new(configs, key, typed_value(json_string_value(value)));
         }
         json_decref(own);
-        int32_t factor = original_factor_of(t, moves);
+        int32_t factor = final_factor_of(t, moves);
         json_array_append_new(entries, json_pack("{s:o, s:i, s:o*, s:o*}", "name", admin_text(t->name),
                                                  "partitions", t->partitions_count, "replicationFactor",
                                                  factor ? json_integer(factor) : NULL, "configs", configs));

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads the moves that are under way, and counts a partition's replicas without those that its move adds.
+// Reads the moves that are under way, and counts a partition's replicas before and after its move.
 #include "tools/kraft-admin/topics/topic_moves.h"
 
 #include <stdio.h>
@@ -34,7 +34,7 @@ json_t *topic_moves_read(struct admin *a)
             json_t *move = group_row(moves, topic, p->partition_index);
             json_object_set_new(move, "adding",
                                 admin_numbers_json(p->adding_replicas, p->adding_replicas_count));
-            json_object_set_new(move, "factor", json_integer(p->replicas_count - p->adding_replicas_count));
+            json_object_set_new(move, "factor", json_integer(p->replicas_count - p->removing_replicas_count));
         }
     }
     return moves;
@@ -64,12 +64,15 @@ int32_t move_count_original(const json_t *move, struct broker_list replicas)
     return count;
 }
 
+int32_t move_count_final(const json_t *move, int32_t replicas)
+{
+    json_int_t target = json_integer_value(json_object_get(move, "factor"));
+    return target > 0 && target < replicas ? (int32_t)target : replicas;
+}
+
 int32_t topic_moves_limit_factor(const json_t *moves, struct slice topic, int32_t partitions, int32_t factor)
 {
-    for (partition_id i = 0; json_object_size(moves) > 0 && i < partitions; i++) {
-        json_int_t former = json_integer_value(json_object_get(topic_moves_find(moves, topic, i), "factor"));
-        if (former > 0 && former < factor)
-            factor = (int32_t)former;
-    }
+    for (partition_id i = 0; json_object_size(moves) > 0 && i < partitions; i++)
+        factor = move_count_final(topic_moves_find(moves, topic, i), factor);
     return factor;
 }

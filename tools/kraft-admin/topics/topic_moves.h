@@ -17,7 +17,8 @@ json_t *topic_moves_read_for(struct admin *a, const struct kp_metadata_response 
 const json_t *topic_moves_find(const json_t *moves, struct slice topic, partition_id index);
 // How many of these replicas of a partition its move does not add.
 int32_t move_count_original(const json_t *move, struct broker_list replicas);
-// `factor`, or the lowest that a moving partition of the topic has had before its move.
+int32_t move_count_final(const json_t *move, int32_t replicas); // how many of them stay
+// `factor`, or the lowest that a moving partition of the topic will have after its move.
 int32_t topic_moves_limit_factor(const json_t *moves, struct slice topic, int32_t partitions, int32_t factor);
 
 #endif
