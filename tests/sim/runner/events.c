@@ -119,12 +119,21 @@ static enum vfs_call syncs_of(const struct plan_event *e)
     return kinds[(uint64_t)e->b / 2 % 3];
 }
 
-// With `nth` 0 it takes the rule back. Write-behind fails together with syncs of the file system.
+// Write-behind fails together with syncs of the file system.
 static void fail_syncs(struct vfs_faulty *disk, const struct plan_event *e, uint64_t nth)
 {
     vfs_faulty_fail(disk, syncs_of(e), nth, ERR_IO, e->b % 2 != 0, false);
     if (syncs_of(e) == VFS_CALL_SYNC_FS)
         vfs_faulty_fail(disk, VFS_CALL_WRITE_BACK, nth, ERR_IO, e->b % 2 != 0, false);
+}
+
+// Only the last of overlapping events has an end, and the others may have been about other syncs.
+static void heal_syncs(struct vfs_faulty *disk)
+{
+    static const enum vfs_call kinds[] = {VFS_CALL_SYNC, VFS_CALL_SYNC_DIR, VFS_CALL_SYNC_FS,
+                                          VFS_CALL_WRITE_BACK};
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
+        vfs_faulty_fail(disk, kinds[i], 0, 0, false, false);
 }
 
 static void set_clock(struct run *r, struct sim_node *n, int64_t by_ms)
@@ -167,7 +176,7 @@ static void end_fault(struct run *r, const struct plan_event *e, struct sim_node
         x->faults[RUN_WRITES_FAIL] = 0;
         break;
     case PLAN_SYNC_ERROR:
-        fail_syncs(disk, e, 0);
+        heal_syncs(disk);
         x->faults[RUN_SYNCS_FAIL] = 0;
         break;
     case PLAN_DISK_FULL:
