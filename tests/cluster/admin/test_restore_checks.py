@@ -250,7 +250,8 @@ def test_a_tiered_topic_larger_than_the_disk_needs_no_retention_check_and_no_res
     assert 'A tiered topic needs only' in backup.said
     assert results(backup.run(*restore, timeout=300)) == ['restored', 'restored'] and 'paused' in backup.said
     for index in 0, 1:
-        assert site.batches(topic, index) == source.batches(topic, index)
+        # A broker whose disk is full for a moment hands its partitions over.
+        assert sites.until('a leader that serves all', lambda index=index: site.batches(topic, index)) == source.batches(topic, index)
         site.wait_isr(topic, range(1, brokers + 1), index)
     assert site.offset(topic, sites.EARLIEST) == 3
 
