@@ -49,8 +49,6 @@ static void peers_changed(void *data, broker_id id, enum peer_state state)
     // itself, and then the heartbeat unfences it.
     if (s->lifecycle)
         broker_lifecycle_hurry(s->lifecycle);
-    if (state == PEER_ALIVE)
-        replica_fetchers_peer_is_back(s->fetchers, id);
     if (s->config->quick_isr_ms > 0)
         isr_proposals_review(s->proposals);
     if (s->config->quick_fencing_ms > 0) {
@@ -60,6 +58,12 @@ static void peers_changed(void *data, broker_id id, enum peer_state state)
             note_connection(s, id, true);
         server_isolation_note(s->isolation, state);
     }
+}
+
+static void peer_returned(void *data, broker_id id)
+{
+    const struct server *s = data;
+    replica_fetchers_peer_is_back(s->fetchers, id);
 }
 
 void server_failover_start(struct server *s)
@@ -77,6 +81,7 @@ void server_failover_start(struct server *s)
                                                                .session_ms = s->config->broker_session_ms,
                                                                .security = &s->to_brokers,
                                                                .changed = peers_changed,
+                                                               .returned = peer_returned,
                                                                .connected = note_connection,
                                                                .bounds_moved = &s->broker.env.bounds_moved,
                                                                .data = s});

@@ -47,6 +47,7 @@ struct peer {
     struct probe_line *line;  // over which it probes this broker; NULL while it is fenced
     enum peer_state reported; // to the owner
     bool announced;           // the log says that it answers probes
+    bool was_missed;          // since it was last reported as alive
     bool reported_barred;     // the same
     mono_us renew_at;         // when `line` is replaced if the silence lasts; 0 never
 };
@@ -328,6 +329,10 @@ static void report_peer(struct peer *p)
     p->reported = state;
     p->renew_at = state == PEER_SILENT ? now + periods(d, RENEW_PERIODS) : 0;
     d->opts.changed(d->opts.data, p->id, state);
+    if (state == PEER_ALIVE && p->was_missed)
+        d->opts.returned(d->opts.data, p->id);
+    if (state != PEER_UNKNOWN)
+        p->was_missed = peer_is_missed(state);
 }
 
 static void report_all(struct failure_detector *d)

@@ -42,6 +42,7 @@ struct failure_detector_opts {
     const struct dial_security *security; // of the inter-broker listener
     // On `loop`: the peer's state has changed, or its wait before it rejoins the ISRs is over.
     void (*changed)(void *data, broker_id id, enum peer_state state);
+    void (*returned)(void *data, broker_id id); // on `loop`: a peer that was missed answers probes again
     // On `loop`: the connection to the peer is up, or has broken.
     void (*connected)(void *data, broker_id id, bool up);
     void *data;                // their first argument
