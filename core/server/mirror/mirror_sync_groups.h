@@ -57,8 +57,7 @@ struct offset_snapshot {
     struct synced_group *groups;
     struct sync_names unmatched; // groups
     // While the groups are listed. In the round's arena.
-    struct broker_list
-        coordinators; // the leader of each partition of __consumer_offsets, as the round knows it
+    struct broker_list coordinators; // the leader of each partition of __consumer_offsets
     struct group_coverage coverage;
 
     struct leftover_search *search; // of mirror_sync_leftovers.c, while it runs

@@ -9,11 +9,13 @@
 #include "core/protocol/gen/list_offsets_response.h"
 
 #define VERSION_MIN 4 // checks the leader epoch
-#define STORE_WAIT_MS                                                                                        \
-    200 // a search by time may need the object store, and holds up all fetches of the connection
-#define STORE_TRIES 6 // the leader's download goes on meanwhile, so a store that works answers one of them
 #define TIMESTAMP_LATEST (-1)
 #define TIMESTAMP_EARLIEST (-2)
+
+// A search by time may wait for the object store, and holds up all fetches of the connection. So the wait is
+// short. The leader's download goes on meanwhile, so a store that works answers one of the next tries.
+#define STORE_WAIT_MS 200
+#define STORE_TRIES 6
 
 // A request asks one kind of question, and the earlier steps come first.
 static enum followed_state asking(const struct fetcher *f)

@@ -76,11 +76,10 @@ void replica_removed_unwatch(const struct broker_env *env, struct pending_segmen
 // Takes the segments that an event needs, unless the history is as it was. With no lock held. Blocks.
 // False: descriptors were short, so the segments must stay for another call.
 bool replica_removed_keep(const struct broker_env *env, struct pending_segments *pending);
-bool replica_removed_has_news(const struct broker_env *env,
-                              const struct pending_segments *pending); // for that call
-// replica_removed_keep for all watched segments of a log whose directory is about to be renamed. Under
-// io_lock alone.
+// The same for all watched segments of a log whose directory is about to be renamed. Under io_lock alone.
 void replica_removed_hand_over(struct partition *p);
+// Whether the history has changed since replica_removed_keep last took these segments.
+bool replica_removed_has_news(const struct broker_env *env, const struct pending_segments *pending);
 // Whether watched segments of this replica may be on their way into a kept log.
 bool replica_removed_is_keeping(const struct partition *p);
 // Makes one of the copies that wait. False: there is none. One thread at a time. Blocks.
