@@ -44,6 +44,7 @@ struct run_recovery {
     struct participant nodes[PLAN_NODES_MAX]; // by index
     struct run_recovery *earlier;             // kept, since a task may still be posted
     bool over;                                // all have rejoined
+    bool has_led;                             // the recovered quorum has had an active controller since
 };
 
 static unsigned controllers_of(const struct run *r)
@@ -429,6 +430,15 @@ void run_recover(struct run *r, const struct plan_event *e)
 bool run_recovery_is_open(const struct run *r)
 {
     return r->recovery && !r->recovery->over;
+}
+
+const struct sim_node *run_recovery_only_holder(struct run *r)
+{
+    struct run_recovery *rec = r->recovery;
+    if (!rec || !rec->over)
+        return NULL;
+    rec->has_led |= sim_cluster_active(r->sim.cluster) != NULL;
+    return rec->has_led ? NULL : rec->founder;
 }
 
 void run_recovery_free(struct run *r)

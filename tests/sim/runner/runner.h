@@ -324,6 +324,8 @@ void run_size_zones(const struct run *r);
 void run_recover(struct run *r, const struct plan_event *e);
 void run_recovery_note(struct run *r, const struct sim_note *n);
 bool run_recovery_is_open(const struct run *r);
+// The voters that rejoin are empty, so no majority can do without the founder until it has led. Else NULL.
+const struct sim_node *run_recovery_only_holder(struct run *r);
 void run_recovery_free(struct run *r);
 // mirror.c: the operator of both clusters, and the network between them. `r` is site 0, except for the fault.
 void run_mirror_begin(struct run *r);

@@ -53,6 +53,9 @@ static void look_at_quorum(struct run *r)
         if (voters)
             since = later(since, sound_since(r, voters, (__builtin_popcountll(voters) / 2) + 1));
     }
+    const struct sim_node *holder = run_recovery_only_holder(r);
+    if (since != 0 && holder)
+        since = later(since, run_node_of(r, holder)->faulty_us);
     if (since == 0 || run_recovery_is_open(r) || r->promises_lost)
         since = world_now(r->sim.world);
     r->service.quorum_us = later(r->service.quorum_us, since);
