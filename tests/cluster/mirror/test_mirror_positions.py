@@ -104,7 +104,8 @@ def test_a_group_without_a_coordinator_holds_up_a_promotion_and_a_backup(cluster
     until('the problem', lambda: 'no broker answers for __consumer_offsets-0' in str(west.status(name)))
     assert west.admin('mirror', 'promote', name, '--quiet-for', '0', '--wait', '3', check=False).returncode == 1
     backup = Backup(source, tmp_path / 'backup')
-    assert '__consumer_offsets-0 has no leader' in source.admin(*backup.command('create', name), '--timeout', '3', check=False).stderr
+    done = source.admin(*backup.command('create', name), '--timeout', '3', check=False)
+    assert done.returncode != 0 and '__consumer_offsets-0 has no leader' in done.stderr
     coordinator.start()
     until('the promotion', lambda: west.admin('mirror', 'promote', name, '--quiet-for', '0', check=False).returncode == 0)
     assert west.committed(name, name) == 2
