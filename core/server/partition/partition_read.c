@@ -166,7 +166,8 @@ static int find_range(struct partition *p, const struct partition_read_args *arg
 }
 
 // Makes an empty batch at the last offset, for a compacted log that a cut has left ending in a gap. A
-// follower learns the log end only from a batch, and cannot join the ISR without it.
+// reader reaches the log end only with a batch. Without it, a follower could not join the ISR, and a mirror,
+// a backup or a consumer that reads to the end would wait for the next write.
 static void read_log_end(struct partition *p, time_ms now, struct partition_read *out)
 {
     out->memory = chunk_alloc(BATCH_HEADER_BYTES);
@@ -212,7 +213,7 @@ static void read_bytes(struct partition *p, const struct partition_read_args *ar
         return;
     }
     out->at_end = err == 0 && out->range.len == 0 && args->min_one && !plog_is_damaged(p->log);
-    if (out->at_end && args->reader == READER_FOLLOWER) {
+    if (out->at_end && out->bound == p->state.log_end && !reader_is_repair(args->reader)) {
         plog_range_release(&out->range);
         read_log_end(p, now, out);
         return;

@@ -780,7 +780,7 @@ static void a_replica_that_is_back_in_the_isr_without_its_records_reports_again(
     }
 }
 
-static void a_follower_reaches_a_log_end_that_lies_in_a_gap(void **state)
+static void every_reader_reaches_a_log_end_that_lies_in_a_gap(void **state)
 {
     produce(0, 1);
     struct vfs *fs = world_host_fs(f.host);
@@ -796,6 +796,11 @@ static void a_follower_reaches_a_log_end_that_lies_in_a_gap(void **state)
     assert_int_equal(batch_count(end.data), 0);
     assert_int_equal(batch_next_offset(end.data), 5);
     assert_int_equal(fetch_from(&follower, 5)->high_watermark, 5);
+
+    open_session(&consumer, 1, CONSUMER);
+    end = fetch_from(&consumer, 1)->records.bytes;
+    assert_int_equal(end.len, BATCH_HEADER_BYTES);
+    assert_int_equal(batch_next_offset(end.data), 5);
 }
 
 static void lead_alone(struct record_list *l, int32_t eligible_count)
@@ -898,7 +903,7 @@ TEST_GROUP("broker_leader")
         LEADER_TEST(a_follower_that_found_damage_does_not_serve_when_elected),
         LEADER_TEST(a_damaged_leader_does_not_serve_when_elected_again),
         LEADER_TEST(a_replica_that_is_back_in_the_isr_without_its_records_reports_again),
-        LEADER_TEST(a_follower_reaches_a_log_end_that_lies_in_a_gap),
+        LEADER_TEST(every_reader_reaches_a_log_end_that_lies_in_a_gap),
         LEADER_TEST(a_damaged_replica_yields_to_an_eligible_one_until_an_unclean_election),
         LEADER_TEST(a_change_of_min_isr_commits_nothing_that_an_eligible_replica_lacks),
         LEADER_TEST(a_few_stray_bytes_after_a_batch_are_dropped),
