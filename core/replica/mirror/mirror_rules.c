@@ -181,11 +181,12 @@ static bool may_have_missed_purge(struct mirror_position *at, const struct mirro
 
 // A source that has just restarted may give its log start as its high watermark, and the start may lie inside
 // a batch. A copy that has begun there without a record must begin again, even if the source has since lost
-// that trim. So must one that a failback has cut at its own log start.
+// that trim. So must one that a failback has cut back to its own log start. In a tiered log, that start can
+// lie below the cut, since the object store gives up only whole segments.
 static bool ends_inside_first_batch(const struct mirror_position *at, const struct mirror_response *r)
 {
     struct batch_iter it = batch_iter_of(r->records);
-    return at->empty && (at->unwritten || r->log_start == at->log_end || at->cut == at->log_end) &&
+    return at->empty && (at->unwritten || r->log_start == at->log_end || at->cut >= at->log_end) &&
            batch_iter_next(&it) && batch_base_offset(it.batch) < at->log_end &&
            batch_last_offset(it.batch) >= at->log_end;
 }

@@ -57,6 +57,10 @@ static void follow(struct sim_ledger *l, const struct partition *leader)
         sim_ledger_named(l, plog_topic(leader->log), leader->topic_id, leader->index);
     if (is_deposed_by_a_loss(l, p, s) || s->high_watermark >= LEDGER_OFFSETS_MAX)
         return;
+    // A mirror's empty log that ended inside a batch begins again with that batch, in the step that fills it.
+    if (s->epoch == p->committed_in && leader->mirror && s->log_start < p->committed_start &&
+        s->log_start < p->committed && p->committed <= p->committed_start)
+        p->committed = s->log_start;
     if (s->epoch >= p->committed_in) {
         p->committed_in = s->epoch;
         p->committed_start = s->log_start;

@@ -81,6 +81,9 @@ static void an_empty_copy_that_ends_inside_the_first_batch_begins_again(void **s
 
     at = (struct mirror_position){.log_end = 11, .cut = 11, .empty = true};
     assert_int_equal(mirror_on_fetch(&at, &s.response, NOW, &s.why).restart, 10);
+
+    at = (struct mirror_position){.log_end = 11, .cut = 13, .empty = true}; // its segment has left the store
+    assert_int_equal(mirror_on_fetch(&at, &s.response, NOW, &s.why).restart, 10);
 }
 
 static void a_copy_that_began_at_a_lost_trim_begins_again_until_it_has_had_records(void **state)
