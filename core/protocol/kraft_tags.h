@@ -74,8 +74,8 @@ static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32
 #define KP_TAG_RECLAIM 10070
 // BrokerRegistration response with KP_TAG_ID_TAKEN: the id stays refused when its holder stops.
 #define KP_TAG_SUPERSEDED 10002
-// Fetch request of a mirror: it wants KP_TAG_PURGED too, with delete.retention.ms. ListGroups request of a
-// mirror or a backup: it wants KP_TAG_LISTED_PARTITIONS.
+// Fetch request of a mirror or a backup: it wants KP_TAG_PURGED too, with delete.retention.ms. ListGroups
+// request of a mirror or a backup: it wants KP_TAG_LISTED_PARTITIONS.
 #define KP_TAG_MIRROR 10030
 // DescribeCluster response of a controller that follows the quorum without being a voter.
 #define KP_TAG_OBSERVER 10010

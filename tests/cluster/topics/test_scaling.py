@@ -343,6 +343,18 @@ def test_the_replication_factor_during_a_move_is_that_of_its_target(cluster, tmp
     assert len(ask(brokers, 'topics describe restored')[0]['partitions'][0]['replicas']) == factor
 
 
+def test_an_export_and_a_backup_warn_if_no_controller_lists_the_moves(cluster, tmp_path):
+    brokers = replicated.start(cluster)
+    create_filled(brokers, [[11, 12]])
+    run(brokers, 'partitions move events 0 --to 11,13 --throttle 1kB')
+    kraft.wait_for('the new replica', lambda: 13 in ask(brokers, 'topics describe events')[0]['partitions'][0]['replicas'])
+    warning = 'may be recorded too high'
+    assert warning not in run(brokers, 'export').stderr
+    brokers.controllers[0].kill()
+    assert warning in run(brokers, 'export').stderr
+    assert warning in run(brokers, 'backup create', tmp_path / 'backup', 'events').stderr
+
+
 def test_a_move_makes_no_partition_under_replicated(cluster):
     brokers = replicated.start(cluster)
     create_filled(brokers, [[11, 12]])

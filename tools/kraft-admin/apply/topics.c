@@ -465,6 +465,7 @@ static int export_topics(struct admin *a, json_t *entries)
     if (status != ADMIN_OK)
         return status;
     json_t *all = json_object(), *moves = topic_moves_read_for(a, &r);
+    topic_moves_warn_if_unknown(a, moves);
     for (int32_t i = 0; i < r.topics_count; i++)
         if (!r.topics[i].is_internal)
             json_object_set_new(all, apply_string(a, r.topics[i].name), json_null());

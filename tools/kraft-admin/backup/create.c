@@ -163,14 +163,17 @@ static const char *copy_topics(struct backup *b)
 // for lack of brokers. Commits wait during a moment, so the controller is asked only afterwards.
 static void discount_moves(struct backup *b)
 {
-    json_t *moves = NULL;
-    for (struct live_topic *t = b->moment.topics; t < b->moment.topics + b->moment.topics_count; t++) {
-        if (!t->may_be_moving)
-            continue;
-        moves = moves ? moves : topic_moves_read(b->a);
-        t->replication_factor = (int16_t)topic_moves_limit_factor(moves, slice_str(t->name),
-                                                                  t->partitions_count, t->replication_factor);
-    }
+    struct live_topic *t = b->moment.topics, *end = t + b->moment.topics_count;
+    while (t < end && !t->may_be_moving)
+        t++;
+    if (t == end)
+        return;
+    json_t *moves = topic_moves_read(b->a);
+    topic_moves_warn_if_unknown(b->a, moves);
+    for (; t < end; t++)
+        if (t->may_be_moving)
+            t->replication_factor = (int16_t)topic_moves_limit_factor(
+                moves, slice_str(t->name), t->partitions_count, t->replication_factor);
     json_decref(moves);
 }
 

@@ -20,13 +20,15 @@ bool topic_may_be_moving(const struct kp_metadata_response_metadata_response_top
 
 json_t *topic_moves_read(struct admin *a)
 {
-    json_t *moves = json_object();
     const struct kp_list_partition_reassignments_request q = {.timeout_ms = MOVES_MS, .topics_count = -1};
     struct kp_list_partition_reassignments_response r;
     const struct admin_patience patience = {
         .limits.timeout_ms = MOVES_MS, .impatient = true, .is_optional = true};
     int rc = admin_call_within(a, patience, KP_API_LIST_PARTITION_REASSIGNMENTS, &q, &r);
-    for (int32_t i = 0; rc == 0 && i < r.topics_count; i++) {
+    if (rc != 0 || r.error_code != KE_NONE)
+        return NULL;
+    json_t *moves = json_object();
+    for (int32_t i = 0; i < r.topics_count; i++) {
         const char *topic = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(r.topics[i].name));
         for (int32_t k = 0; k < r.topics[i].partitions_count; k++) {
             const struct kp_list_partition_reassignments_response_ongoing_partition_reassignment *p =
@@ -46,6 +48,15 @@ json_t *topic_moves_read_for(struct admin *a, const struct kp_metadata_response 
         if (topic_may_be_moving(&m->topics[i]))
             return topic_moves_read(a);
     return json_object();
+}
+
+void topic_moves_warn_if_unknown(struct admin *a, const json_t *moves)
+{
+    if (!moves)
+        (void)admin_refused(a,
+                            "warning: the controller has not listed the partitions that are being moved, so "
+                            "the replication factor of a topic in a move may be recorded too high. The list "
+                            "needs an active controller, and DESCRIBE on the cluster");
 }
 
 const json_t *topic_moves_find(const json_t *moves, struct slice topic, partition_id index)

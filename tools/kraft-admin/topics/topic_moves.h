@@ -9,10 +9,11 @@
 
 // False: no replica is being added to the topic.
 bool topic_may_be_moving(const struct kp_metadata_response_metadata_response_topic *topic);
-// The table of all moves, which is the caller's. It is empty if the controller does not tell within two
-// seconds, and every replica counts then.
+// The table of all moves, which is the caller's. NULL if the controller does not tell within two
+// seconds. The functions below then count every replica.
 json_t *topic_moves_read(struct admin *a);
 json_t *topic_moves_read_for(struct admin *a, const struct kp_metadata_response *m); // asks only if need be
+void topic_moves_warn_if_unknown(struct admin *a, const json_t *moves); // for a command that stores factors
 // NULL if the partition is not being moved.
 const json_t *topic_moves_find(const json_t *moves, struct slice topic, partition_id index);
 // How many of these replicas of a partition its move does not add.
