@@ -16,6 +16,7 @@ static void describe(struct shard *s, struct shard *live, struct strbuf *out)
         strbuf_printf(out, " %s-%d epochs=%d/%d/%d updates=%d changed=%lld start=%lld complete=%d", topic,
                       key.partition, state->state_epoch, state->leader_epoch, e->snapshot_epoch, e->updates,
                       (long long)e->changed, (long long)state->start, state->complete);
+        strbuf_printf(out, " copied-start=%lld", (long long)e->copied_start);
         for (const struct share_batch *b = state->batches; b && b < state->batches + state->batches_count;
              b++)
             strbuf_printf(out, " %lld-%lld:%d/%d", (long long)b->first, (long long)b->last, b->state,
