@@ -248,7 +248,7 @@ int plog_read(struct partition_log *log, const struct plog_read_args *args, stru
         rc = read_segment(log, i, args, out, msg);
         if (rc || out->len) // else nothing at or after the offset in this segment: the next one
             return rc;
-        if (args->max_bytes == 0 || (!args->min_one && out->pos < l->segments[i]->size))
+        if (!args->min_one && (args->max_bytes == 0 || out->pos < l->segments[i]->size))
             break; // there is a batch, but it does not fit
         rc = out->pos < l->segments[i]->size ? 0 : check_gap(log, i, args->offset, msg);
         if (rc)

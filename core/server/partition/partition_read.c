@@ -156,13 +156,14 @@ static int find_range(struct partition *p, const struct partition_read_args *arg
                                .verified = v,
                                .now = now};
     int err = plog_read(p->log, &r, &out->range, NULL);
-    if (v->from != r.offset || out->lack.kind != PLOG_LACKS_NOTHING) {
+    if (out->lack.kind != PLOG_LACKS_NOTHING) {
         return err;
     }
-    if (err == 0 && out->range.len == 0 && args->min_one && v->to > v->from && v->to < out->bound) {
+    bool ends_early = v->from <= r.offset && r.offset < v->to && v->to < out->bound;
+    if (err == 0 && out->range.len == 0 && args->min_one && ends_early) {
         err = ERR_AGAIN; // only a gap was verified, which says nothing about the rest
     }
-    return err == ERR_AGAIN && v->error != 0 ? v->error : err;
+    return err == ERR_AGAIN && v->from == r.offset && v->error != 0 ? v->error : err;
 }
 
 // Makes an empty batch at the last offset, for a compacted log that a cut has left ending in a gap. A

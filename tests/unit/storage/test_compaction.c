@@ -222,15 +222,17 @@ static void a_fetch_from_any_offset_makes_progress(void **state)
     struct world w;
     world_init(&w, 2, 1);
     compact(&w);
-    struct plog_read_args args = {.bound = plog_end_offset(w.owner.log), .max_bytes = 1, .min_one = true};
+    struct plog_read_args args = {.bound = plog_end_offset(w.owner.log), .min_one = true};
     for (; args.offset < args.bound; args.offset++) {
-        struct plog_range range;
-        uint8_t batch[600];
-        assert_int_equal(plog_read(w.owner.log, &args, &range, NULL), 0);
-        assert_in_range(range.len, BATCH_HEADER_BYTES, sizeof batch);
-        assert_int_equal(plog_range_copy(&range, batch), 0);
-        assert_true(batch_last_offset(batch) >= args.offset);
-        plog_range_release(&range);
+        for (args.max_bytes = 0; args.max_bytes < 2; args.max_bytes++) {
+            struct plog_range range;
+            uint8_t batch[600];
+            assert_int_equal(plog_read(w.owner.log, &args, &range, NULL), 0);
+            assert_in_range(range.len, BATCH_HEADER_BYTES, sizeof batch);
+            assert_int_equal(plog_range_copy(&range, batch), 0);
+            assert_true(batch_last_offset(batch) >= args.offset);
+            plog_range_release(&range);
+        }
     }
     world_fini(&w);
 }

@@ -780,7 +780,8 @@ static void a_replica_that_is_back_in_the_isr_without_its_records_reports_again(
     }
 }
 
-static void every_reader_reaches_a_log_end_that_lies_in_a_gap(void **state)
+// Leaves a log with a record at offset 0, and its end at 5.
+static void end_in_a_gap(void)
 {
     produce(0, 1);
     struct vfs *fs = world_host_fs(f.host);
@@ -789,6 +790,12 @@ static void every_reader_reaches_a_log_end_that_lies_in_a_gap(void **state)
     assert_int_equal(small_file_write(fs, "/data/" TOPIC "-0/gap-limit", SLICE_LIT("5\n"), NULL), 0);
     assert_int_equal(fs->ops->sync_fs(fs, "/data"), 0);
     fixture_lose_power(&f); // which takes the notes, so the files count as the broker's own
+    client = fixture_connect(&f, 0);
+}
+
+static void every_reader_reaches_a_log_end_that_lies_in_a_gap(void **state)
+{
+    end_in_a_gap();
     open_session(&follower, 1, FOLLOWER);
     struct slice end = fetch_from(&follower, 1)->records.bytes;
     assert_int_equal(end.len, BATCH_HEADER_BYTES);
@@ -801,6 +808,34 @@ static void every_reader_reaches_a_log_end_that_lies_in_a_gap(void **state)
     end = fetch_from(&consumer, 1)->records.bytes;
     assert_int_equal(end.len, BATCH_HEADER_BYTES);
     assert_int_equal(batch_next_offset(end.data), 5);
+}
+
+static void a_gap_that_was_read_ahead_is_not_taken_for_the_log_end(void **state)
+{
+    end_in_a_gap();
+    open_session(&follower, 1, FOLLOWER);
+    fetch_from(&follower, 5);
+    struct partition *p = partition(0);
+    time_ms now = node_wall(p->env->node);
+    struct partition_read_args args = {
+        .current_epoch = -1, .last_epoch = -1, .max_bytes = 1000, .min_one = true};
+    struct partition_read first, read;
+    struct wake_list wl = {.count = 0};
+    partition_read(p, &args, now, &first, &wl);
+    assert_non_null(first.range.file);
+    const struct plog_verified gap = {
+        .file = first.range.file, .generation = plog_generation(p->log), .from = 1, .to = 5, .at = now};
+    produce(0, 2);
+    fetch_from(&follower, 7);
+
+    args.verified = &gap;
+    for (args.offset = 1; args.offset < 5; args.offset++) {
+        partition_read(p, &args, now, &read, &wl);
+        assert_int_equal(read.bound, 7);
+        assert_true(read.cold || read.range.len > BATCH_HEADER_BYTES);
+        partition_read_release(&read);
+    }
+    partition_read_release(&first);
 }
 
 static void lead_alone(struct record_list *l, int32_t eligible_count)
@@ -904,6 +939,7 @@ TEST_GROUP("broker_leader")
         LEADER_TEST(a_damaged_leader_does_not_serve_when_elected_again),
         LEADER_TEST(a_replica_that_is_back_in_the_isr_without_its_records_reports_again),
         LEADER_TEST(every_reader_reaches_a_log_end_that_lies_in_a_gap),
+        LEADER_TEST(a_gap_that_was_read_ahead_is_not_taken_for_the_log_end),
         LEADER_TEST(a_damaged_replica_yields_to_an_eligible_one_until_an_unclean_election),
         LEADER_TEST(a_change_of_min_isr_commits_nothing_that_an_eligible_replica_lacks),
         LEADER_TEST(a_few_stray_bytes_after_a_batch_are_dropped),
