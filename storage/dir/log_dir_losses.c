@@ -241,6 +241,19 @@ void log_dir_note_loss(struct log_dir *d, const char *topic, partition_id partit
     log_dir_raise_loss_entry(d, topic, partition, log_loss_encode(loss));
 }
 
+void log_dir_lower_loss(struct log_dir *d, const char *topic, partition_id partition, log_offset former_end)
+{
+    char name[LOG_DIR_NAME_BYTES];
+    mutex_lock(&d->mutex);
+    struct loss *l = hmap_get(&d->losses, name_of(slice_str(topic), partition, name));
+    if (l && l->offset > former_end) {
+        l->offset = former_end;
+        d->losses_changed = true;
+        log_dir__touch(d, false);
+    }
+    mutex_unlock(&d->mutex);
+}
+
 void log_dir_clear_loss(struct log_dir *d, const char *topic, partition_id partition)
 {
     char name[LOG_DIR_NAME_BYTES];

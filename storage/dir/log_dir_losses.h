@@ -18,8 +18,9 @@ struct log_loss log_dir_loss(struct log_dir *d, const char *topic, partition_id 
 // Whether the directory was found empty, so that any log that belongs in it is lost.
 bool log_dir_is_blank(struct log_dir *d);
 
-// These three reach the disk with the next checkpoint or log_dir_save_losses.
+// These four reach the disk with the next checkpoint or log_dir_save_losses.
 void log_dir_note_loss(struct log_dir *d, const char *topic, partition_id partition, struct log_loss loss);
+void log_dir_lower_loss(struct log_dir *d, const char *topic, partition_id partition, log_offset former_end);
 void log_dir_clear_loss(struct log_dir *d, const char *topic, partition_id partition);
 // The metadata is known: forgets the blank state and the losses that log_dir_note_loss has not confirmed.
 void log_dir_settle_losses(struct log_dir *d);

@@ -49,6 +49,20 @@ void partition_report_loss_locked(struct partition *p, struct log_loss loss)
     partition_report_queue_locked(p);
 }
 
+// A full resync is reported ahead of its cut, with the log end of that moment. If the leader then refutes the
+// log's last records, the report and the next start would call them lost. So the former end follows the cut.
+void partition_loss_truncating_locked(struct partition *p, log_offset offset)
+{
+    MUST_HOLD(&p->lock);
+    struct partition_loss *l = &p->loss;
+    if (!partition_loss_is_short(l) || l->was_cut || l->last.kind != LOG_LOSS_SHORTENED || offset <= 0 ||
+        offset >= l->last.former_end) {
+        return;
+    }
+    l->last.former_end = offset;
+    log_dir_lower_loss(plog_dir(p->log), plog_topic(p->log), p->index, offset);
+}
+
 // The former end may never come back: the lost records may have been uncommitted, or the whole log is gone.
 // So a log is also complete when the leader has nothing more to send.
 void partition_loss_fetched_locked(struct partition *p, log_offset leader_high_watermark, bool had_records)
