@@ -33,7 +33,7 @@ enum share_state_op {
     SHARE_STATE_INITIALIZE,
     // Takes leader_epoch and stores it, which fences older leaders. Gives state_epoch, start and batches.
     // FENCED_LEADER_EPOCH; INVALID_REQUEST: not initialized; COORDINATOR_LOAD_IN_PROGRESS: the start depends
-    // on a promotion whose fork is not known yet.
+    // on a mirror's cut or promotion that is not fully known yet.
     SHARE_STATE_READ,
     // Takes everything. The start offset never falls. FENCED_LEADER_EPOCH; FENCED_STATE_EPOCH;
     // INVALID_REQUEST: not initialized.

@@ -132,9 +132,11 @@ static int16_t limit_to_fork(struct shard *s, struct shard_call *call, const str
                              struct share_entry *e, leader_epoch reader)
 {
     struct mirrored_partition p = mirrored_partition_in(s->image, key->topic_id, key->partition);
-    if (p.mode == MIRROR_MODE_COPY &&
+    // The reader's epoch may be that of a cut or a promotion, and the state would then look newer than those.
+    if (p.mode != MIRROR_MODE_NONE &&
         reader > image_partition(s->image, key->topic_id, key->partition)->epoch)
-        return shard_refuse(call, KE_COORDINATOR_LOAD_IN_PROGRESS, "The partition may have been promoted.");
+        return shard_refuse(call, KE_COORDINATOR_LOAD_IN_PROGRESS,
+                            "The partition may have been cut or promoted.");
     struct history_entry fork = fork_of(s, key, e);
     // The workers of a drill may outlast it, and this read would make their state look newer than the cut.
     if (p.mode == MIRROR_MODE_COPY && p.cut_kind == CUT_OF_DRILL && predates_cut(&p, &e->state))
@@ -152,14 +154,34 @@ static int16_t limit_to_fork(struct shard *s, struct shard_call *call, const str
     return KE_NONE;
 }
 
+// After a failback, a drill may come before the mirror has copied a start. The start that the group has from
+// its real work here must then take that place, or the drill's progress below the cut would outlast the
+// drill.
+static bool begins_drill_with_own_start(const struct shard *s, const struct share_key *key,
+                                        const struct share_entry *e, leader_epoch reader)
+{
+    struct mirrored_partition p = mirrored_partition_in(s->image, key->topic_id, key->partition);
+    struct mirrored_topic origin;
+    return p.mode == MIRROR_MODE_PROMOTED && p.fork_kind == FORK_OF_DRILL &&
+           e->state.leader_epoch < p.fork_epoch && reader >= p.fork_epoch &&
+           (e->copied_start < 0 || e->state.start < e->copied_start) &&
+           mirrored_topic_of(s->image, key->topic_id, &origin) && origin.adopted != 0;
+}
+
 static int16_t read_state(struct shard *s, struct shard_call *call, const struct share_key *key,
                           struct share_entry *e, struct share_state *state)
 {
     int16_t error = check_leader(call, e, state->leader_epoch);
-    if (error == KE_NONE)
-        error = limit_to_fork(s, call, key, e, state->leader_epoch);
     if (error != KE_NONE)
         return error;
+    bool keeps_start = begins_drill_with_own_start(s, key, e, state->leader_epoch);
+    error = limit_to_fork(s, call, key, e, state->leader_epoch);
+    if (error != KE_NONE)
+        return error;
+    if (keeps_start && e->state.start >= 0) {
+        e->copied_start = e->state.start;
+        share_records__snapshot(s, e);
+    }
     if (state->leader_epoch > e->state.leader_epoch) {
         e->state.leader_epoch = state->leader_epoch;
         record_change(s, e, (struct share_batches){0});

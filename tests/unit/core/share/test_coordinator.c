@@ -11,6 +11,7 @@
 #include "core/base/hash.h"
 #include "core/base/mem.h"
 #include "core/metadata/delta.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/gen/share_snapshot_key.h"
 #include "core/protocol/gen/share_snapshot_value.h"
@@ -494,6 +495,50 @@ static void a_key_is_split_from_the_right_and_hashed_as_text(void **state)
     }
 }
 
+// ---- mirrors
+
+// Gives partition 0 of topic 1, which has failed back, this role and its next leader epoch.
+static void switch_to(struct fixture *f, const struct mirrored_partition *role)
+{
+    const struct mirrored_topic topic = {.mirror = SLICE_LIT("dr"), .adopted = PARTITIONS};
+    struct record_list records;
+    record_list_init(&records, &f->metadata.arena);
+    mirrored_topic_write(&records, uuid_number(1), &topic);
+    mirrored_partition_write(&records, f->metadata.img, uuid_number(1), &topic, 0, role);
+    for (size_t i = 0; i < records.count; i++) {
+        f->metadata.r = records.items[i];
+        assert_int_equal(history_apply(&f->metadata), 0);
+    }
+    history_change(&f->metadata, 1, 0)->leader = 1;
+    assert_int_equal(history_apply(&f->metadata), 0);
+    f->shard->image = f->metadata.img;
+}
+
+static void a_drill_after_a_failback_leaves_the_start_of_the_real_work(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(initialize(f, 0, 0), KE_NONE);
+    assert_int_equal(write_start(f, 0, 0, 30, 0), KE_NONE);
+    struct mirrored_partition role = mirrored_partition_new(MIRROR_MODE_NONE);
+    const struct mirrored_partition source = mirrored_partition_new(MIRROR_MODE_COPY);
+    mirrored_partition_follow(&role, &source.history, 1, 40);
+    role.cut_done = true;
+    switch_to(f, &role);
+    mirrored_partition_promote(&role, 2, true);
+    mirrored_partition_fork_at(&role, 50, 0);
+    switch_to(f, &role);
+    assert_int_equal(ask(f, SHARE_STATE_READ, 2).start, 30);
+    assert_int_equal(write_start(f, 0, 2, 80, 0), KE_NONE);
+
+    // The partition's leader hears of the discard first.
+    assert_int_equal(run(f, SHARE_STATE_READ, &(struct share_state){.leader_epoch = 3}),
+                     KE_COORDINATOR_LOAD_IN_PROGRESS);
+    mirrored_partition_discard(&role, 3);
+    switch_to(f, &role);
+    reload(f);
+    assert_int_equal(ask(f, SHARE_STATE_READ, 3).start, 30); // as a worker that outlasts the drill does
+}
+
 TEST_GROUP("coordinator")
 {
     const struct CMUnitTest tests[] = {
@@ -511,6 +556,7 @@ TEST_GROUP("coordinator")
         SHARE_TEST(a_long_pass_survives_changes_between_its_slices),
         SHARE_TEST(the_state_of_a_deleted_topic_goes_at_once_or_after_the_next_load),
         SHARE_TEST(overlapping_writes_in_any_order_give_the_highest_count_and_state),
+        SHARE_TEST(a_drill_after_a_failback_leaves_the_start_of_the_real_work),
         cmocka_unit_test(a_key_is_split_from_the_right_and_hashed_as_text),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
