@@ -67,7 +67,7 @@ void partition_loss_init_locked(struct partition *p, struct log_loss at_start, l
 // Reports that the log was cut or is about to be. A leader resigns. Does nothing for LOG_LOSS_NONE or an only
 // replica. May be repeated.
 void partition_report_loss_locked(struct partition *p, struct log_loss loss);
-// The log is about to be cut at `offset` to match its leader, and loses no committed record by that.
+// The log is about to be cut at `offset`, because its leader has other records from there on.
 void partition_loss_truncating_locked(struct partition *p, log_offset offset);
 // A fetch has ended. `had_records`: the response brought any.
 void partition_loss_fetched_locked(struct partition *p, log_offset leader_high_watermark, bool had_records);

@@ -137,7 +137,7 @@ int partition_truncate_locked(struct partition *p, const struct follower_positio
     if (plan.lost_from >= 0)
         partition_store_removal_locked(p, sets_aside ? REPORT_EMPTIED : REPORT_TRUNCATED, plan.lost_from,
                                        facts.high_watermark);
-    else if (plan.step == TRUNCATION_CUT)
+    else if (plan.step == TRUNCATION_CUT && a->epoch >= 0) // a repair's cut has none, and is a real loss
         partition_loss_truncating_locked(p, plan.offset);
     describe_cut(p, &plan, now, cut);
     int err = partition_cut_locked(p, cut, wl, why);
