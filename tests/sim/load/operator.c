@@ -373,6 +373,11 @@ static void operate_at_random(struct client *c)
     uint64_t key = client_random(c);
     uint64_t what = client_between(c, 0, 9);
     bool known = topics_named(&c->topics, name) != NULL;
+    // Such a run stands for the recommended settings, and with a minimum of 1 one power cut loses records.
+    const struct plan *plan = c->load->sim->plan;
+    if (plan->keeps_promises && plan_is_replicated(plan) &&
+        config_choice(false, key) == &topic_choices[PLAN_KEY_MIN_ISR])
+        key = 0;
     if (what >= 7)
         admin_describe(c);
     else if (what >= 5)

@@ -322,11 +322,13 @@ static void configure_for_promises(struct plan *p)
 static void take_back_what_breaks_promises(struct plan *p)
 {
     bool loses_unsynced = false;
+    bool default_is_1 = !plan_has_group(p) && !plan_has_transactions(p); // of min.insync.replicas
     for (size_t i = p->events_count; i-- > 0;) {
         const struct plan_event *e = &p->events[i];
         loses_unsynced |= e->kind == PLAN_POWER || e->kind == PLAN_CRASH_AT_CALL || e->kind == PLAN_RECOVER ||
                           e->kind == PLAN_WRITE_ERROR || e->kind == PLAN_SYNC_ERROR;
-        bool lowers_min_isr = e->kind == PLAN_CONFIG_SET && e->a >= 0 && e->b == PLAN_KEY_MIN_ISR;
+        bool may_lower = e->kind == PLAN_CONFIG_SET || (e->kind == PLAN_CONFIG_DELETE && default_is_1);
+        bool lowers_min_isr = may_lower && e->a >= 0 && e->b == PLAN_KEY_MIN_ISR;
         if ((lowers_min_isr && plan_is_replicated(p)) || (e->kind == PLAN_ELECT && e->a != 0))
             plan_remove_event(p, i);
     }
