@@ -406,6 +406,35 @@ static void an_epoch_that_compaction_has_emptied_is_no_loss(void **state)
     assert_true(truncation_is_reported(0, BATCHES));
 }
 
+static void leave_unsent(struct broker *b, struct partition *p) {}
+
+// The follower reports a loss ahead of a cut of its uncommitted last batch. `epoch` is the leader's diverging
+// one.
+static log_offset former_end_after_a_cut(leader_epoch epoch)
+{
+    struct partition *p = partition();
+    (void)copy_batch(BATCHES, 1);
+    mutex_lock(&p->lock);
+    p->state.high_watermark = BATCHES;
+    partition_report_loss_locked(p, log_loss_shortened(BATCHES + 1));
+    mutex_unlock(&p->lock);
+    struct follower_position at = {.epoch = 1, .log_end = BATCHES + 1, .last_epoch = 1};
+    struct follower_action cut = {.step = FOLLOWER_TRUNCATE, .epoch = epoch, .offset = BATCHES};
+    struct wake_list wl = {.count = 0};
+    (void)partition_follow_blocking(p, &at, &cut, 0, &wl, NULL);
+    wake_list_send(&wl);
+    assert_int_equal(at.log_end, BATCHES);
+    return p->loss.last.former_end;
+}
+
+static void only_records_that_the_leader_refutes_leave_a_reported_loss(void **state)
+{
+    f.ops.report_log = leave_unsent;
+    fixture_change(&f, follow);
+    assert_int_equal(former_end_after_a_cut(0), BATCHES);
+    assert_int_equal(former_end_after_a_cut(-1), BATCHES + 1); // as a repair cuts a damaged tail
+}
+
 static void a_follower_appends_a_response_across_a_roll(void **state)
 {
     fixture_change(&f, follow);
@@ -564,6 +593,7 @@ TEST_GROUP("broker_repair")
         DAMAGE_TEST(a_compacted_log_starts_over_after_reading_the_leaders_whole_log),
         DAMAGE_TEST(a_compacted_log_is_kept_if_the_leaders_is_damaged_too),
         DAMAGE_TEST(an_epoch_that_compaction_has_emptied_is_no_loss),
+        DAMAGE_TEST(only_records_that_the_leader_refutes_leave_a_reported_loss),
         DAMAGE_TEST(a_follower_appends_a_response_across_a_roll),
         DAMAGE_TEST(a_new_replica_syncs_a_first_response_that_restarts_its_log),
         DAMAGE_TEST(a_follower_that_cannot_go_on_starts_over_only_once_the_leaders_log_is_intact),
