@@ -31,18 +31,24 @@ static bool parse_line(struct slice text, struct uuid dir_id, struct history_pos
     return intact;
 }
 
-static bool read_mark(struct vfs *fs, const char *dir, const char *name, struct history_position *out)
+// A mark that is missing or damaged leaves `out` as it is.
+static int read_mark(struct vfs *fs, const char *dir, const char *name, struct history_position *out,
+                     struct errmsg *msg)
 {
     char *path = path_join(dir, name), *text = NULL;
     size_t len = 0;
     struct meta_properties props;
-    bool found = small_file_read(fs, path, &text, &len, NULL) == 0;
-    bool intact = found && meta_properties_read(fs, dir, &props, NULL) == 0 &&
-                  parse_line(slice_of(text, len), props.directory_id, out);
-    if (found)
+    struct history_position at;
+    struct errmsg why = {""};
+    int err = small_file_read(fs, path, &text, &len, &why);
+    if (err == 0) {
+        err = meta_properties_read(fs, dir, &props, &why);
+        if (err == 0 && parse_line(slice_of(text, len), props.directory_id, &at))
+            *out = at;
         mem_free(text);
+    }
     mem_free(path);
-    return intact;
+    return err == ERR_IO || err == ERR_BUSY ? err_set(msg, err, "%s", why.text) : 0;
 }
 
 static int write_mark(struct vfs *fs, const char *dir, const char *name, struct history_position at,
@@ -71,15 +77,20 @@ static int remove_mark(struct vfs *fs, const char *dir, const char *name, struct
     return err;
 }
 
-void history_marks_read(struct vfs *fs, const char *dir, struct history_marks *marks)
+int history_marks_read(struct vfs *fs, const char *dir, struct history_marks *marks, struct errmsg *msg)
 {
-    struct history_position at;
-    if (read_mark(fs, dir, HISTORY_FENCE_NAME, &at) && at.epoch > marks->fence)
-        marks->fence = at.epoch;
-    if (read_mark(fs, dir, HISTORY_APPLIED_NAME, &at) && history_is_ahead(at, marks->applied))
-        marks->applied = at;
-    if (read_mark(fs, dir, HISTORY_DOUBT_NAME, &at) && at.epoch > (leader_epoch)marks->doubt)
-        marks->doubt = at.epoch == HISTORY_DOUBT_NO_COPY ? HISTORY_DOUBT_NO_COPY : HISTORY_DOUBT_REFUSED;
+    struct history_position fence = {0}, applied = marks->applied, doubt = {0};
+    int err = read_mark(fs, dir, HISTORY_FENCE_NAME, &fence, msg);
+    int next = read_mark(fs, dir, HISTORY_APPLIED_NAME, &applied, err ? NULL : msg);
+    err = err ? err : next;
+    next = read_mark(fs, dir, HISTORY_DOUBT_NAME, &doubt, err ? NULL : msg);
+    if (fence.epoch > marks->fence)
+        marks->fence = fence.epoch;
+    if (history_is_ahead(applied, marks->applied))
+        marks->applied = applied;
+    if (doubt.epoch > (leader_epoch)marks->doubt)
+        marks->doubt = doubt.epoch == HISTORY_DOUBT_NO_COPY ? HISTORY_DOUBT_NO_COPY : HISTORY_DOUBT_REFUSED;
+    return err ? err : next;
 }
 
 int history_marks_write_fence(struct vfs *fs, const char *dir, leader_epoch fence, struct errmsg *msg)

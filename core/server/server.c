@@ -494,13 +494,16 @@ int server_start(struct server *s, struct errmsg *msg)
     s->copies = server_copies_create(s);
     if (s->broker_loop)
         s->history = create_history(s);
+    int err = s->history ? metadata_history_read_marks(s->history, msg) : 0;
+    if (err != 0)
+        return err;
     s->listeners_count = s->config->listeners_count;
     s->listeners = mem_calloc(s->listeners_count + 1, sizeof *s->listeners);
     for (uint32_t i = 0; i < s->listeners_count; i++) {
         struct server_listener *l = &s->listeners[i];
         prepare_listener(s, l, &s->config->listeners[i]);
         server_quotas_add_listener(s, l);
-        int err = open_listener(s, l, msg);
+        err = open_listener(s, l, msg);
         if (err != 0)
             return err;
     }

@@ -16,8 +16,13 @@ static int abandon(struct survey *s, struct errmsg *msg)
     if (!s->cluster_id)
         return err_set(msg, ERR_NOTFOUND, "no directory of node %d is formatted: is its disk mounted?",
                        n->config->id);
-    for (uint32_t i = 0; i < n->dirs.count; i++)
-        history_marks_read(n->fs, n->dirs.dirs[i].path, &marks);
+    for (uint32_t i = 0; i < n->dirs.count; i++) {
+        int failure = history_marks_read(n->fs, n->dirs.dirs[i].path, &marks, err ? NULL : msg);
+        err = err ? err : failure;
+    }
+    if (err && marks.fence == 0)
+        return err;
+    err = 0;
     if (marks.fence == 0) {
         printf("Node %d is bound to no recovery; nothing was changed.\n", n->config->id);
         return 0;

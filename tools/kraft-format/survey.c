@@ -160,7 +160,7 @@ int survey_read_local(struct survey *s, struct errmsg *msg)
     copy->header.time_ms = local_node_now();
     int err = inspect_local(s, node, copy, msg);
     for (uint32_t i = 0; i < local->dirs.count; i++)
-        history_marks_read(local->fs, local->dirs.dirs[i].path, &marks);
+        (void)history_marks_read(local->fs, local->dirs.dirs[i].path, &marks, NULL); // a disk may be failing
     metadata_copy_set_marks(copy, &marks);
     if (err == 0 && c->is_broker)
         prefer_replaced(s, local->log_path, node, copy);
@@ -188,7 +188,7 @@ static int read_directory(struct survey *s, const char *path, bool as_backup, st
     struct meta_properties props;
     if (err == 0 && meta_properties_read(fs, log_dir, &props, NULL) == 0) {
         struct history_marks marks = HISTORY_MARKS_NONE;
-        history_marks_read(fs, log_dir, &marks);
+        (void)history_marks_read(fs, log_dir, &marks, NULL);
         metadata_copy_set_marks(copy, &marks);
         if (!as_backup)
             prefer_replaced(s, is_log_dir ? inner : path, node, copy);

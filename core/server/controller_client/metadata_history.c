@@ -336,12 +336,28 @@ struct metadata_history *metadata_history_create(const struct metadata_history_o
                                        config_resolve_bool(&chain, CONFIG_KIND_BROKER, ACCEPT_KEY),
                                    .job = {.work = write_marks, .done = written_cb, .loop = s->loop},
                                    .pause = {.fire = pause_cb}};
+    return h;
+}
+
+// Without its fence, the broker would follow the controllers from before a recovery. Every directory has the
+// marks, so one that can be read is enough.
+int metadata_history_read_marks(struct metadata_history *h, struct errmsg *msg)
+{
+    const struct metadata_history_opts *s = &h->opts;
+    struct errmsg why = {""};
+    int err = 0;
+    bool has_read = false;
     for (uint32_t i = 0; i <= s->config->log_dirs_count; i++) {
         const char *dir = mark_dir(s, i);
-        if (dir)
-            history_marks_read(s->fs, dir, &h->marks);
+        if (dir) {
+            err = history_marks_read(s->fs, dir, &h->marks, &why);
+            has_read |= err == 0;
+        }
     }
-    return h;
+    return has_read || err == 0
+               ? 0
+               : err_set(msg, err, "%s; check the disk, the file's permissions and the limit of open files",
+                         why.text);
 }
 
 const struct image *metadata_history_image(const struct metadata_history *h)

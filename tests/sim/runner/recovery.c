@@ -108,7 +108,7 @@ static void read_disk(void *data)
                  msg.text);
     struct history_marks marks = HISTORY_MARKS_NONE;
     for (unsigned i = 0; i < p->node->dirs_count; i++)
-        history_marks_read(world_host_fs(p->node->host), format_dir_path(i), &marks);
+        (void)history_marks_read(world_host_fs(p->node->host), format_dir_path(i), &marks, NULL);
     metadata_copy_init(&copy);
     metadata_copy_set_image(&copy, image);
     copy.header.term = found.term;
