@@ -18,6 +18,7 @@
 #include "tests/sim/check/reference.h"
 #include "tests/sim/check/transactions.h"
 #include "tests/sim/cluster/replica.h"
+#include "tests/sim/copies.h"
 #include "tests/sim/runner/runner.h"
 #include "tests/sim/share.h"
 #include "tests/sim/world/world_priv.h"
@@ -388,7 +389,9 @@ static void note_logged(struct run *r, const struct sim_note *n)
     }
     run_node_of(r, n->node)->disturbed |=
         (restored && strstr(n->text, "differs from what the last process wrote")) ||
-        (r->sim.counts[PLAN_COPY] > 0 && strstr(n->text, "a log is missing, or differs"));
+        (r->sim.counts[PLAN_COPY] > 0 && strstr(n->text, "a log is missing, or differs")) ||
+        (strstr(n->text, "has found a damaged log") && r->sim.copies &&
+         r->sim.copies->may_pass_for_own); // the gaps of an undeclared copy
     if (tells_possible_loss &&
         run_damage_explains_possible_loss(r, n)) // the damage may be of an earlier life
         run_node_of(r, n->node)->disturbed = true;
