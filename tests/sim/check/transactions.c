@@ -101,12 +101,15 @@ bool sim_transaction_has_lost_state(const struct sim_transactions *all, const st
 }
 
 // A batch that has taken the offset of a lost record is not on the other site, if that has the lost one,
-// until one of the two is cut.
+// until one of the two is cut. So a later loss at its home takes the only copy, whatever that site's end is.
 static bool is_hidden_by_lost_record(const struct ledger_loss *loss, struct sim *reader,
                                      const struct transaction *t, const struct stored_batch *w)
 {
     if (t->settled_ms < loss->at_ms || t->ends[w->partition] <= loss->from || w->offset >= loss->to)
         return false;
+    for (const struct ledger_loss *later = loss->next; later; later = later->next)
+        if (ledger_loss_took_records(later) && later->until_ms >= w->stored_ms && later->from <= w->offset)
+            return true;
     log_offset cut = sim_ledger_cut_from(sim_transactions_partition(reader, w->partition), loss->at_ms);
     return reader == t->home ? t->ends[w->partition] > cut : w->offset < cut;
 }
