@@ -77,19 +77,28 @@ static int remove_mark(struct vfs *fs, const char *dir, const char *name, struct
     return err;
 }
 
+void history_marks_raise(struct history_marks *marks, const struct history_marks *by)
+{
+    if (by->fence > marks->fence)
+        marks->fence = by->fence;
+    if (history_is_ahead(by->applied, marks->applied))
+        marks->applied = by->applied;
+    if (by->doubt > marks->doubt)
+        marks->doubt = by->doubt;
+}
+
 int history_marks_read(struct vfs *fs, const char *dir, struct history_marks *marks, struct errmsg *msg)
 {
-    struct history_position fence = {0}, applied = marks->applied, doubt = {0};
+    struct history_marks found = HISTORY_MARKS_NONE;
+    struct history_position fence = {0}, doubt = {0};
     int err = read_mark(fs, dir, HISTORY_FENCE_NAME, &fence, msg);
-    int next = read_mark(fs, dir, HISTORY_APPLIED_NAME, &applied, err ? NULL : msg);
+    int next = read_mark(fs, dir, HISTORY_APPLIED_NAME, &found.applied, err ? NULL : msg);
     err = err ? err : next;
     next = read_mark(fs, dir, HISTORY_DOUBT_NAME, &doubt, err ? NULL : msg);
-    if (fence.epoch > marks->fence)
-        marks->fence = fence.epoch;
-    if (history_is_ahead(applied, marks->applied))
-        marks->applied = applied;
-    if (doubt.epoch > (leader_epoch)marks->doubt)
-        marks->doubt = doubt.epoch == HISTORY_DOUBT_NO_COPY ? HISTORY_DOUBT_NO_COPY : HISTORY_DOUBT_REFUSED;
+    found.fence = fence.epoch;
+    if (doubt.epoch > HISTORY_DOUBT_NONE)
+        found.doubt = doubt.epoch == HISTORY_DOUBT_NO_COPY ? HISTORY_DOUBT_NO_COPY : HISTORY_DOUBT_REFUSED;
+    history_marks_raise(marks, &found);
     return err ? err : next;
 }
 

@@ -32,6 +32,8 @@ struct history_marks {
 };
 #define HISTORY_MARKS_NONE ((struct history_marks){0, {-1, 0}, HISTORY_DOUBT_NONE})
 
+void history_marks_raise(struct history_marks *marks, const struct history_marks *by); // each to the higher
+
 // All of these block. Reading raises `marks` to what the directory has, and fails if a mark cannot be read.
 int history_marks_read(struct vfs *fs, const char *dir, struct history_marks *marks, struct errmsg *msg);
 int history_marks_write_fence(struct vfs *fs, const char *dir, leader_epoch fence, struct errmsg *msg);

@@ -473,28 +473,27 @@ static void stop_controller_task(struct node_task *t)
     server_controller_stop(FROM(t, stop_controller));
 }
 
-static struct metadata_history *create_history(struct server *s)
+static int open_history(struct server *s, struct errmsg *msg)
 {
-    return metadata_history_create(&(struct metadata_history_opts){.config = s->config,
-                                                                   .node = s->node,
-                                                                   .loop = s->broker_loop,
-                                                                   .pool = s->pool_short,
-                                                                   .fs = s->opts.fs,
-                                                                   .log = s->log,
-                                                                   .replicas = s->broker.replicas,
-                                                                   .heartbeats = &s->heartbeats,
-                                                                   .forwards = &s->forwards,
-                                                                   .isr_changes = &s->isr_changes,
-                                                                   .metadata = &s->metadata});
+    const struct metadata_history_opts opts = {.config = s->config,
+                                               .node = s->node,
+                                               .loop = s->broker_loop,
+                                               .pool = s->pool_short,
+                                               .fs = s->opts.fs,
+                                               .log = s->log,
+                                               .replicas = s->broker.replicas,
+                                               .heartbeats = &s->heartbeats,
+                                               .forwards = &s->forwards,
+                                               .isr_changes = &s->isr_changes,
+                                               .metadata = &s->metadata};
+    return metadata_history_open(&opts, &s->history, msg);
 }
 
 int server_start(struct server *s, struct errmsg *msg)
 {
     secure_outgoing(s);
     s->copies = server_copies_create(s);
-    if (s->broker_loop)
-        s->history = create_history(s);
-    int err = s->history ? metadata_history_read_marks(s->history, msg) : 0;
+    int err = s->broker_loop ? open_history(s, msg) : 0;
     if (err != 0)
         return err;
     s->listeners_count = s->config->listeners_count;

@@ -326,7 +326,40 @@ void metadata_history_check_start(struct metadata_history *h, const struct image
 }
 
 // ---- life -----------------------------------------------------------------------------------------------
-struct metadata_history *metadata_history_create(const struct metadata_history_opts *s)
+// Without its fence, the broker would follow the controllers from before a recovery. So a directory that
+// cannot be read is passed over only beside one that has marks, which a new disk has not. A new disk gets the
+// fence before any other mark.
+static int read_marks(struct metadata_history *h, struct errmsg *msg)
+{
+    const struct metadata_history_opts *s = &h->opts;
+    struct errmsg why = {""};
+    int err = 0;
+    bool has_marks = false;
+    leader_epoch lowest_fence = INT32_MAX;
+    for (uint32_t i = 0; i <= s->config->log_dirs_count; i++) {
+        const char *dir = mark_dir(s, i);
+        if (!dir)
+            continue;
+        struct history_marks found = HISTORY_MARKS_NONE;
+        int failure = history_marks_read(s->fs, dir, &found, &why);
+        history_marks_raise(&h->marks, &found);
+        if (failure != 0) {
+            err = failure;
+            continue;
+        }
+        has_marks |= found.fence > 0 || found.applied.end > 0;
+        if (found.fence < lowest_fence)
+            lowest_fence = found.fence;
+    }
+    if (err != 0 && !has_marks)
+        return err_set(msg, err, "%s; check the disk, the file's permissions and the limit of open files",
+                       why.text);
+    h->fence_due = lowest_fence < h->marks.fence;
+    return 0;
+}
+
+int metadata_history_open(const struct metadata_history_opts *s, struct metadata_history **out,
+                          struct errmsg *msg)
 {
     struct metadata_history *h = mem_alloc(sizeof *h);
     struct config_chain chain = {.file = &s->config->values};
@@ -336,28 +369,13 @@ struct metadata_history *metadata_history_create(const struct metadata_history_o
                                        config_resolve_bool(&chain, CONFIG_KIND_BROKER, ACCEPT_KEY),
                                    .job = {.work = write_marks, .done = written_cb, .loop = s->loop},
                                    .pause = {.fire = pause_cb}};
-    return h;
-}
-
-// Without its fence, the broker would follow the controllers from before a recovery. Every directory has the
-// marks, so one that can be read is enough.
-int metadata_history_read_marks(struct metadata_history *h, struct errmsg *msg)
-{
-    const struct metadata_history_opts *s = &h->opts;
-    struct errmsg why = {""};
-    int err = 0;
-    bool has_read = false;
-    for (uint32_t i = 0; i <= s->config->log_dirs_count; i++) {
-        const char *dir = mark_dir(s, i);
-        if (dir) {
-            err = history_marks_read(s->fs, dir, &h->marks, &why);
-            has_read |= err == 0;
-        }
+    int err = read_marks(h, msg);
+    if (err != 0) {
+        mem_free(h);
+        return err;
     }
-    return has_read || err == 0
-               ? 0
-               : err_set(msg, err, "%s; check the disk, the file's permissions and the limit of open files",
-                         why.text);
+    *out = h;
+    return 0;
 }
 
 const struct image *metadata_history_image(const struct metadata_history *h)

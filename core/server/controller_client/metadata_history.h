@@ -34,9 +34,9 @@ struct metadata_history_opts {
     struct controller_channel *const *heartbeats, *const *forwards, *const *isr_changes, *const *metadata;
 };
 
-struct metadata_history *metadata_history_create(const struct metadata_history_opts *s);
-int metadata_history_read_marks(struct metadata_history *h,
-                                struct errmsg *msg); // once, first; blocks; any thread
+// Reads the marks, and fails if the broker cannot know its fence. Blocks; any thread.
+int metadata_history_open(const struct metadata_history_opts *s, struct metadata_history **out,
+                          struct errmsg *msg);
 void metadata_history_stop(struct metadata_history *h);
 void metadata_history_free(struct metadata_history *h); // after the loops have ended; NULL is allowed
 

@@ -305,6 +305,32 @@ def test_a_recovery_is_abandoned_only_before_a_broker_has_followed_it(cluster, t
     assert 'already has metadata of the quorum' in refusal('abandon', broker)
 
 
+def test_a_new_disk_does_not_stand_in_for_a_fence_that_cannot_be_read(cluster, tmp_path):
+    brokers = disaster.start(cluster, controllers=1, brokers=1, static=True)
+    (controller,), broker = brokers.controllers, brokers[11]
+    controller.stop()
+    disaster.wait_ready('recover', controller, '-b', broker.address)
+    succeed('recover', controller, '-b', broker.address)
+    broker.kill()
+    broker.extra['log.dirs'] = f'{broker.data},{tmp_path / "new"}'
+    broker.format(cluster.cluster_id, '--ignore-formatted')
+    fence = Path(broker.data, '.kraft-quorum-fence')
+    fence.rename(tmp_path / 'fence')
+    fence.symlink_to(fence)
+    abandoned = disaster.run('abandon', broker)
+    assert abandoned.returncode != 0 and str(fence) in abandoned.stderr
+    started = subprocess.run([kraft.tool('kraft-server'), broker.config], capture_output=True, text=True, timeout=60, check=False)
+    assert started.returncode != 0 and str(fence) in started.stdout + started.stderr
+
+    shutil.move(tmp_path / 'fence', fence)
+    kraft.start_all([controller, broker])
+    kraft.wait_for('the fence on the new disk', (tmp_path / 'new' / fence.name).exists)
+    broker.stop()
+    fence.unlink()
+    fence.symlink_to(fence)
+    broker.start()
+
+
 def test_a_static_quorum_stays_static_if_its_broker_has_bootstrap_servers(cluster):
     (controller,), (broker,) = quorum.build(cluster, 1, 1, static=True)
     make_dynamic(broker)
