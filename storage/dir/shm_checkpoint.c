@@ -131,7 +131,7 @@ static int check(struct log_dir *d, const struct vfs_memory *memory, struct errm
     int rc = has_failed_write(t) || d->had_failed_sync ? err_set(why, ERR_IO, "a write or sync had failed")
                                                        : compare_logs(d, t, why);
     if (rc == 0 && t->trust == SHM_DAMAGE_FOUND)
-        rc = err_set(why, ERR_CORRUPT, "an interrupted start has found a damaged log");
+        rc = err_set(why, ERR_CORRUPT, "this start or an interrupted one has found a damaged log");
     if (rc)
         log_synced__distrust_flags(d);
     return rc;
