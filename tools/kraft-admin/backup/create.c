@@ -169,7 +169,9 @@ static void discount_moves(struct backup *b)
     if (t == end)
         return;
     json_t *moves = topic_moves_read(b->a);
-    topic_moves_warn_if_unknown(b->a, moves);
+    if (!b->lacked_moves)
+        topic_moves_warn_if_unknown(b->a, moves);
+    b->lacked_moves |= !moves;
     for (; t < end; t++)
         if (t->may_be_moving)
             t->replication_factor = (int16_t)topic_moves_limit_factor(

@@ -32,8 +32,9 @@ struct backup {
     struct object_store *store;
     struct archive archive;
     struct run_note note;
-    int64_t number; // of its snapshot
-    bool expires;   // the location has lost a snapshot, so the user wants it to stay small
+    int64_t number;    // of its snapshot
+    bool expires;      // the location has lost a snapshot, so the user wants it to stay small
+    bool lacked_moves; // at some moment of this run, and the user was warned
     struct moment moment;
     struct topic_backup *topics; // by name
     size_t topics_count;
