@@ -55,6 +55,7 @@ static struct group_position commit_at(const struct position_walk *w)
                                    .partition = p->partition_index,
                                    .error = p->error_code,
                                    .offset = p->committed_offset,
+                                   .epoch = p->committed_leader_epoch,
                                    .metadata = p->metadata,
                                    .tags = &p->unknown_tags};
 }
@@ -67,6 +68,7 @@ static struct group_position start_at(const struct position_walk *w)
                                    .partition = p->partition_index,
                                    .error = p->error_code,
                                    .offset = p->start_offset,
+                                   .epoch = p->leader_epoch,
                                    .metadata = SLICE_NULL,
                                    .tags = &p->unknown_tags};
 }

@@ -40,6 +40,7 @@ struct group_position {
     partition_id partition;
     int16_t error;
     log_offset offset;     // negative: the group has no position there
+    leader_epoch epoch;    // that is stored with the position
     struct slice metadata; // null for a share group
     const struct kp_unknown_tags *tags;
 };

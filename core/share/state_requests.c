@@ -61,14 +61,26 @@ static log_offset limit_after_cut(const struct shard *s, const struct share_key 
     return origin.adopted == 0 && e->state.leader_epoch > 0 ? 0 : p->cut_offset;
 }
 
+// Whether the state still has what members did in a drill that has been discarded.
+static bool is_of_discarded_drill(const struct mirrored_partition *p, const struct share_state *state)
+{
+    return p->mode == MIRROR_MODE_COPY && p->cut_kind == CUT_OF_DRILL && predates_cut(p, state);
+}
+
 // The promotion, unless the copy is known never to have been cut. The mirror lowers a group's start after a
 // cut, but a promotion may come first. The group would then skip records, so the mirror's limit counts here.
+//
+// A discard counts like a promotion. The workers of a drill may outlast it, and their read would make the
+// state look newer than the cut. The mirror, too, must read the start from before the drill, since it writes
+// that start back.
 static struct history_entry fork_of(const struct shard *s, const struct share_key *key,
                                     const struct share_entry *e)
 {
     struct mirrored_partition p = mirrored_partition_in(s->image, key->topic_id, key->partition);
     if (p.mode == MIRROR_MODE_PROMOTED && p.fork_kind != FORK_OF_ORIGINAL && p.cut_epoch < 0)
         return (struct history_entry){.epoch = -1, .offset = -1};
+    if (is_of_discarded_drill(&p, &e->state))
+        return (struct history_entry){.epoch = p.cut_epoch, .offset = limit_after_cut(s, key, &p, e)};
     struct history_entry fork = promotion_of(&p);
     log_offset limit = predates_cut(&p, &e->state) ? limit_after_cut(s, key, &p, e) : fork.offset;
     fork.offset = limit < fork.offset ? limit : fork.offset;
@@ -138,9 +150,6 @@ static int16_t limit_to_fork(struct shard *s, struct shard_call *call, const str
         return shard_refuse(call, KE_COORDINATOR_LOAD_IN_PROGRESS,
                             "The partition may have been cut or promoted.");
     struct history_entry fork = fork_of(s, key, e);
-    // The workers of a drill may outlast it, and this read would make their state look newer than the cut.
-    if (p.mode == MIRROR_MODE_COPY && p.cut_kind == CUT_OF_DRILL && predates_cut(&p, &e->state))
-        fork = (struct history_entry){.epoch = p.cut_epoch, .offset = limit_after_cut(s, key, &p, e)};
     if (reader < fork.epoch || !may_be_beyond_fork(fork, &e->state))
         return KE_NONE;
     if (fork.offset < 0)
@@ -251,6 +260,9 @@ static void summarize(const struct shard *s, struct shard_call *call, const stru
         out->start = start_within(fork, out);
         out->complete = 0;
     }
+    struct mirrored_partition p = mirrored_partition_in(s->image, key->topic_id, key->partition);
+    if (e && is_of_discarded_drill(&p, out)) // tells the mirror that this start allows for the discard
+        out->leader_epoch = p.cut_epoch;
     out->batches = NULL;
     out->batches_count = 0;
     call->position = s->journal.position;

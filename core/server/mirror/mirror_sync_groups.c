@@ -5,6 +5,7 @@
 #include "core/server/mirror/mirror_sync_groups.h"
 
 #include <stdlib.h>
+#include "core/metadata/release.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/describe_share_group_offsets_request.h"
 #include "core/protocol/gen/list_groups_request.h"
@@ -143,13 +144,29 @@ static void take_single_fetch(struct sync_task *t, const struct reading *reading
         send_reading(t, (struct reading){reading->groups + 1, reading->count - 1, reading->compare});
 }
 
+// A share coordinator that has not yet heard of a discard tells the start that the drill has reached. Once
+// that start was written back, the group would skip what only the drill has worked through.
+static bool predates_discard(const struct sync_task *t, const struct snapshot_topic *topic,
+                             const struct group_position *start)
+{
+    if (!topic || start->error != KE_NONE || start->offset < 0 ||
+        t->round.snapshot->kind != SNAPSHOT_LOWERING ||
+        !release_cluster_can(t->round.image, CAPABILITY_SHARE_POSITIONS, NULL))
+        return false;
+    struct mirrored_partition p = mirrored_partition_in(t->round.image, topic->id, start->partition);
+    return p.mode == MIRROR_MODE_COPY && p.cut_kind == CUT_OF_DRILL && start->epoch < p.cut_epoch;
+}
+
 static void take_positions(struct sync_task *t, const struct reading *reading, struct position_walk w)
 {
     struct synced_group *g = take_group(t, reading, w.group, w.error);
-    while (g && position_walk_next(&w))
-        take_offset(t, reading, g, w.at.error,
-                    (struct group_offset){hmap_get(&t->round.snapshot->topics, w.at.topic), w.at.partition,
-                                          offset_of(w.at.offset, w.at.tags), w.at.metadata});
+    while (g && position_walk_next(&w)) {
+        struct snapshot_topic *topic = hmap_get(&t->round.snapshot->topics, w.at.topic);
+        bool is_early = reading->compare && g->share && predates_discard(t, topic, &w.at);
+        take_offset(
+            t, reading, g, is_early ? KE_COORDINATOR_LOAD_IN_PROGRESS : w.at.error,
+            (struct group_offset){topic, w.at.partition, offset_of(w.at.offset, w.at.tags), w.at.metadata});
+    }
 }
 
 static void take_fetch(struct sync_task *t, void *data, const void *response, int16_t version)

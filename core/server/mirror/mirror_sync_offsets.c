@@ -170,6 +170,8 @@ static void change_to_fork(struct sync_task *t, int32_t first, int32_t end, stru
         g->share && t->round.local ? sync__row(t, COPIED_TOPIC, topic->name, g->id) : NULL;
     const struct copied_start *copied = row ? read_starts(t, row->own, topic->partitions, 0) : NULL;
     for (int32_t i = first; i < end; i++) {
+        if (g->local[i].unreadable)
+            continue;
         const struct sync_offset *local = &g->local[i].read;
         partition_id index = g->offsets[i].partition;
         log_offset fork = topic->now->partitions[index].source_fork;

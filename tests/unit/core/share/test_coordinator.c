@@ -533,9 +533,12 @@ static void a_drill_after_a_failback_leaves_the_start_of_the_real_work(void **st
     // The partition's leader hears of the discard first.
     assert_int_equal(run(f, SHARE_STATE_READ, &(struct share_state){.leader_epoch = 3}),
                      KE_COORDINATOR_LOAD_IN_PROGRESS);
+    assert_int_equal(ask(f, SHARE_STATE_SUMMARIZE, 0).leader_epoch, 2);
     mirrored_partition_discard(&role, 3);
     switch_to(f, &role);
     reload(f);
+    struct share_state told = ask(f, SHARE_STATE_SUMMARIZE, 0); // which the mirror writes back
+    assert_true(told.start == 30 && told.leader_epoch == 3);
     assert_int_equal(ask(f, SHARE_STATE_READ, 3).start, 30); // as a worker that outlasts the drill does
 }
 
