@@ -251,18 +251,28 @@ static int16_t write_state(struct shard *s, struct shard_call *call, const struc
     return KE_NONE;
 }
 
+// Release 0.6.0 has kept a copied start only in the mirror's own rows. Were such a group reported at the
+// beginning after a discard, it would repeat the whole partition. So the mirror is left to lower it.
+static struct share_state limited_state(const struct shard *s, const struct share_key *key,
+                                        const struct share_entry *e)
+{
+    struct share_state state = e->state;
+    struct mirrored_partition p = mirrored_partition_in(s->image, key->topic_id, key->partition);
+    bool is_discarded = is_of_discarded_drill(&p, &state);
+    struct history_entry fork = fork_of(s, key, e);
+    if (may_be_beyond_fork(fork, &state) && fork.offset >= 0 && !(is_discarded && e->copied_start < 0)) {
+        state.start = start_within(fork, &state);
+        state.complete = 0;
+    }
+    if (is_discarded) // tells the mirror that this coordinator has heard of the discard
+        state.leader_epoch = p.cut_epoch;
+    return state;
+}
+
 static void summarize(const struct shard *s, struct shard_call *call, const struct share_key *key,
                       const struct share_entry *e, struct share_state *out)
 {
-    *out = e ? e->state : (struct share_state){.start = SHARE_UNSET, .complete = SHARE_UNSET};
-    struct history_entry fork = e ? fork_of(s, key, e) : (struct history_entry){.epoch = -1, .offset = -1};
-    if (may_be_beyond_fork(fork, out) && fork.offset >= 0) {
-        out->start = start_within(fork, out);
-        out->complete = 0;
-    }
-    struct mirrored_partition p = mirrored_partition_in(s->image, key->topic_id, key->partition);
-    if (e && is_of_discarded_drill(&p, out)) // tells the mirror that this start allows for the discard
-        out->leader_epoch = p.cut_epoch;
+    *out = e ? limited_state(s, key, e) : (struct share_state){.start = SHARE_UNSET, .complete = SHARE_UNSET};
     out->batches = NULL;
     out->batches_count = 0;
     call->position = s->journal.position;

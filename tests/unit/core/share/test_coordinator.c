@@ -497,10 +497,13 @@ static void a_key_is_split_from_the_right_and_hashed_as_text(void **state)
 
 // ---- mirrors
 
-// Gives partition 0 of topic 1, which has failed back, this role and its next leader epoch.
-static void switch_to(struct fixture *f, const struct mirrored_partition *role)
+enum origin { ONLY_COPIED, FAILED_BACK };
+
+// Gives partition 0 of topic 1 this role and its next leader epoch.
+static void switch_to(struct fixture *f, enum origin origin, const struct mirrored_partition *role)
 {
-    const struct mirrored_topic topic = {.mirror = SLICE_LIT("dr"), .adopted = PARTITIONS};
+    const struct mirrored_topic topic = {.mirror = SLICE_LIT("dr"),
+                                         .adopted = origin == FAILED_BACK ? PARTITIONS : 0};
     struct record_list records;
     record_list_init(&records, &f->metadata.arena);
     mirrored_topic_write(&records, uuid_number(1), &topic);
@@ -523,10 +526,10 @@ static void a_drill_after_a_failback_leaves_the_start_of_the_real_work(void **st
     const struct mirrored_partition source = mirrored_partition_new(MIRROR_MODE_COPY);
     mirrored_partition_follow(&role, &source.history, 1, 40);
     role.cut_done = true;
-    switch_to(f, &role);
+    switch_to(f, FAILED_BACK, &role);
     mirrored_partition_promote(&role, 2, true);
     mirrored_partition_fork_at(&role, 50, 0);
-    switch_to(f, &role);
+    switch_to(f, FAILED_BACK, &role);
     assert_int_equal(ask(f, SHARE_STATE_READ, 2).start, 30);
     assert_int_equal(write_start(f, 0, 2, 80, 0), KE_NONE);
 
@@ -535,11 +538,29 @@ static void a_drill_after_a_failback_leaves_the_start_of_the_real_work(void **st
                      KE_COORDINATOR_LOAD_IN_PROGRESS);
     assert_int_equal(ask(f, SHARE_STATE_SUMMARIZE, 0).leader_epoch, 2);
     mirrored_partition_discard(&role, 3);
-    switch_to(f, &role);
+    switch_to(f, FAILED_BACK, &role);
     reload(f);
     struct share_state told = ask(f, SHARE_STATE_SUMMARIZE, 0); // which the mirror writes back
     assert_true(told.start == 30 && told.leader_epoch == 3);
     assert_int_equal(ask(f, SHARE_STATE_READ, 3).start, 30); // as a worker that outlasts the drill does
+}
+
+static void a_discard_leaves_a_state_without_a_copied_start_to_the_mirror(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(initialize(f, 0, 30), KE_NONE); // stored as 0.6.0 stores a copied start
+    struct mirrored_partition role = mirrored_partition_new(MIRROR_MODE_COPY);
+    switch_to(f, ONLY_COPIED, &role);
+    mirrored_partition_promote(&role, 2, true);
+    mirrored_partition_fork_at(&role, 50, 0);
+    switch_to(f, ONLY_COPIED, &role);
+    assert_int_equal(ask(f, SHARE_STATE_READ, 2).start, 30);
+    assert_int_equal(write_start(f, 0, 2, 40, 0), KE_NONE);
+    mirrored_partition_discard(&role, 3);
+    switch_to(f, ONLY_COPIED, &role);
+    struct share_state told = ask(f, SHARE_STATE_SUMMARIZE, 0);
+    assert_int_equal(told.start, 40);
+    assert_int_equal(told.leader_epoch, 3);
 }
 
 TEST_GROUP("coordinator")
@@ -560,6 +581,7 @@ TEST_GROUP("coordinator")
         SHARE_TEST(the_state_of_a_deleted_topic_goes_at_once_or_after_the_next_load),
         SHARE_TEST(overlapping_writes_in_any_order_give_the_highest_count_and_state),
         SHARE_TEST(a_drill_after_a_failback_leaves_the_start_of_the_real_work),
+        SHARE_TEST(a_discard_leaves_a_state_without_a_copied_start_to_the_mirror),
         cmocka_unit_test(a_key_is_split_from_the_right_and_hashed_as_text),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
