@@ -31,6 +31,7 @@ struct metadata_history {
     struct node_job job;                 // writes the marks
     struct history_marks writing;        // what it writes; a field that is none is skipped
     int write_error;                     // 0: some directory has taken the fence
+    bool lacks_fence;                    // some directory has not taken it, so the next job tries again
     bool busy;                           // the job is under way
     bool fence_due, applied_due;         // changed since the last job began
     bool copy_synced;                    // the job's: the name of the metadata log's directory is durable
@@ -61,11 +62,15 @@ static void write_marks(struct node_job *job)
     if (!h->copy_synced)
         h->copy_synced = s->config->is_controller || fs->ops->sync_dir(fs, s->config->metadata_log_dir) == 0;
     h->write_error = ERR_OFFLINE;
+    h->lacks_fence = false;
     for (uint32_t i = 0; i <= s->config->log_dirs_count; i++) {
         const char *dir = mark_dir(s, i);
         if (dir && h->writing.fence > 0) {
             int err = history_marks_write_fence(fs, dir, h->writing.fence, NULL);
             h->write_error = h->write_error == 0 ? 0 : err;
+            h->lacks_fence |= err != 0;
+            if (err != 0) // with an applied mark, it would pass for a directory that knows the fence
+                continue;
         }
         if (dir && h->writing.applied.end > 0 && h->copy_synced && i < s->config->log_dirs_count)
             (void)history_marks_write_applied(fs, dir, h->writing.applied,
@@ -79,7 +84,7 @@ static void start_writing(struct metadata_history *h)
     if (h->busy || h->stopped || !(applied || h->fence_due))
         return;
     h->writing = HISTORY_MARKS_NONE;
-    if (h->fence_due)
+    if (h->fence_due || h->lacks_fence)
         h->writing.fence = h->marks.fence;
     if (applied) {
         h->writing.applied = h->marks.applied;

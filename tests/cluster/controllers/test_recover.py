@@ -323,7 +323,14 @@ def test_a_new_disk_does_not_stand_in_for_a_fence_that_cannot_be_read(cluster, t
     assert started.returncode != 0 and str(fence) in started.stdout + started.stderr
 
     shutil.move(tmp_path / 'fence', fence)
+    obstacle = tmp_path / 'new' / f'{fence.name}.tmp'  # the first writes of the fence fail there
+    obstacle.mkdir()
     kraft.start_all([controller, broker])
+    broker.stop()
+    assert not (tmp_path / 'new' / '.kraft-applied-metadata').exists()
+    broker.start()
+    obstacle.rmdir()
+    brokers.create_topic('later', [[11]])
     kraft.wait_for('the fence on the new disk', (tmp_path / 'new' / fence.name).exists)
     broker.stop()
     fence.unlink()
