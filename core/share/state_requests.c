@@ -2,6 +2,7 @@
 // The share coordinator's five operations, with their checks and fencing.
 #include "core/metadata/image.h"
 #include "core/metadata/mirror/mirrors.h"
+#include "core/metadata/release.h"
 #include "core/protocol/gen/errors.h"
 #include "core/share/state_table.h"
 
@@ -251,8 +252,14 @@ static int16_t write_state(struct shard *s, struct shard_call *call, const struc
     return KE_NONE;
 }
 
-// Release 0.6.0 has kept a copied start only in the mirror's own rows. Were such a group reported at the
-// beginning after a discard, it would repeat the whole partition. So the mirror is left to lower it.
+// After a discard, a summary has the drill's start in two cases, which both come from release 0.6.0. That
+// release has kept a copied start only in the mirror's own rows, and the group must not go back to the
+// beginning for lack of one. And its mirror stores a lower start only if the summary is above that start.
+static bool is_left_to_mirror(const struct shard *s, const struct share_entry *e)
+{
+    return e->copied_start < 0 || !release_cluster_can(s->image, CAPABILITY_SHARE_POSITIONS, NULL);
+}
+
 static struct share_state limited_state(const struct shard *s, const struct share_key *key,
                                         const struct share_entry *e)
 {
@@ -260,7 +267,7 @@ static struct share_state limited_state(const struct shard *s, const struct shar
     struct mirrored_partition p = mirrored_partition_in(s->image, key->topic_id, key->partition);
     bool is_discarded = is_of_discarded_drill(&p, &state);
     struct history_entry fork = fork_of(s, key, e);
-    if (may_be_beyond_fork(fork, &state) && fork.offset >= 0 && !(is_discarded && e->copied_start < 0)) {
+    if (may_be_beyond_fork(fork, &state) && fork.offset >= 0 && !(is_discarded && is_left_to_mirror(s, e))) {
         state.start = start_within(fork, &state);
         state.complete = 0;
     }
