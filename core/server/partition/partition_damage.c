@@ -248,6 +248,10 @@ void partition_request_full_resync_locked(struct partition *p, leader_epoch epoc
 {
     MUST_HOLD(&p->lock);
     if (p->state.epoch == epoch && partition_full_resync_reason_locked(p) == NULL) {
+        // The controller only hears of a lost log, and the copy may never begin. So the reason is logged now.
+        if (p->env != NULL)
+            log_info(p->env->log, "replica", "the log is incomplete until it has been copied from the leader",
+                     "log=%s-%d reason=%s", plog_topic(p->log), p->index, a->full_resync);
         partition_report_loss_locked(p, log_loss_shortened(diverges_at > 0 ? diverges_at : p->state.log_end));
         partition_wake_repairer_locked(p);
     }

@@ -451,7 +451,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
         {
             .name = "trim-taken-back",
             .cause =
-                "a follower copied its log again because its leader began earlier, and all of the ISR and "
+                "a follower must copy its log again because its leader began earlier, and all of the ISR and "
                 "the ELR are away",
             .scope = "that this partition has no leader",
             .ends = "when one of them returns",
