@@ -108,7 +108,7 @@ PROBLEM(LOG_DIR_FULL, "log_dir_full", CRITICAL, "disks",
     "free space on the disk, or enlarge the disk. 'kraft-admin log-dirs --broker {node}' shows the largest "
     "topics on the disk")
 PROBLEM(METADATA_DISK_FULL, "metadata_disk_full", CRITICAL, "quorum",
-    "the disk of controller {node}, or those of most voters, are full, so no leader can be elected",
+    "the disk is full on controller {node} or on most voters, so no partition can get a new leader",
     "the disks of the controllers are full, so no leader can be elected",
     "free some space on the disk of the metadata log, but delete none of that log's files")
 PROBLEM(CERTIFICATE_EXPIRED, "certificate_expired", CRITICAL, "brokers",
