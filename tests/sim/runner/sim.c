@@ -320,6 +320,12 @@ static bool store_is_settled(struct run *r, const char **why_not)
     return false;
 }
 
+// A quick autopilot may move partitions while the orphans wait, and a new leader's delete delay begins anew.
+static uint64_t store_settle_ms(const struct plan *p)
+{
+    return p->settle_ms + (uint64_t)SIM_DELETE_DELAY_MS_MAX * (p->autopilot_ms > 0 ? 2 : 1);
+}
+
 // What was found while the faults lasted has its time to go. A repair may cause a problem on the other site.
 static void become_healthy(struct run *r)
 {
@@ -397,7 +403,7 @@ static void end(struct run *r)
         x->sim.quiet = true;
     become_well(r);
     if (s->store)
-        settle(r, s->plan->settle_ms + SIM_DELETE_DELAY_MS_MAX, store_is_settled);
+        settle(r, store_settle_ms(s->plan), store_is_settled);
     sim_trace(s, "run", "everything is read");
     for (struct run *x = r; x; x = x->standby)
         sim_load_final_read(x->sim.load);
