@@ -321,8 +321,13 @@ static void search_file(void *data, const char *name)
     char path[400];
     const char *suffix = strchr(name, '.');
     (void)snprintf(path, sizeof path, "%s/%s", f->dir, name);
-    if (strstr(name, "-fork-") || (f->wanted->stays && suffix && strcmp(suffix, ".log") == 0))
-        search_batches(f, vfs_faulty_peek(f->disk, path, false));
+    if (!strstr(name, "-fork-") && !(f->wanted->stays && suffix && strcmp(suffix, ".log") == 0))
+        return;
+    // A block that the disk has misdirected holds intact batches of another log, which the tail never had.
+    struct slice file = vfs_faulty_peek(f->disk, path, false);
+    for (struct batch_iter it = batch_iter_of(file); batch_iter_next(&it);)
+        if (!vfs_faulty_is_misdirected(f->disk, path, (uint64_t)(it.batch - file.data)))
+            search_batches(f, slice_of(it.batch, it.size));
 }
 
 static void search_tier(struct failbacks *f, const struct ledger_partition *p)
