@@ -29,6 +29,7 @@ struct step {
     struct hmap busy;            // partitions that have or had a running move in this step
     struct hmap stalled;         // topics with a copy that does not advance
     bool goals[AUTOPILOT_GOALS]; // that had moves when the step began
+    bool chunk_changed;          // a pending move of the chunk at hand has followed the healing
 };
 
 static enum lane lane_of(struct controller *c, const struct plan_move *m, const struct image_partition *p)
@@ -119,27 +120,43 @@ static void retire_finished(struct step *s)
     }
 }
 
-// If the autopilot has replaced replicas since an operator's move was planned, they take the place of the old
-// ones in it. False: the move makes no sense any more.
-static bool follow_healing(struct controller *c, struct plan_move *m, const struct image_partition *p)
+// The autopilot's replacements take the place of the lost replicas in the target. The autopilot may have had
+// to use a broker that the target has already. Without the move, a drain would end with replicas on its
+// broker. So the lost broker then stays in the target, until it returns or the autopilot finds another one
+// for it.
+static struct broker_list healed_target(struct controller *c, const struct plan_move *m,
+                                        struct broker_list now)
 {
+    struct broker_list gone = broker_list_minus(c->arena, m->from, now);
+    struct broker_list come = broker_list_minus(c->arena, now, m->from);
+    struct broker_list to = broker_list_copy(c->arena, m->to);
+    for (int32_t i = 0; i < gone.count && i < come.count; i++)
+        for (int32_t k = 0; k < to.count; k++)
+            if (to.ids[k] == gone.ids[i] && !broker_list_has(to, come.ids[i]))
+                to.ids[k] = come.ids[i];
+    return to;
+}
+
+// Updates an operator's pending move if the autopilot has replaced replicas since the move was planned.
+// False: something else has changed the replicas.
+static bool follow_healing(struct step *s, struct plan_move *m, const struct image_partition *p)
+{
+    struct plan_change *change = &s->change;
+    struct controller *c = change->c;
     struct broker_list now = broker_list_copy(c->arena, PARTITION_LIST(p, replicas));
     if (m->goal || now.count != m->from.count ||
         autopilot_home(c->image, m->topic, m->index, now, c->arena).replicas.count == 0)
         return false;
-    struct broker_list gone = broker_list_minus(c->arena, m->from, now);
-    struct broker_list come = broker_list_minus(c->arena, now, m->from);
-    struct broker_list to = broker_list_copy(c->arena, m->to);
-    for (int32_t i = 0; i < gone.count && i < come.count; i++) {
-        for (int32_t k = 0; k < to.count; k++) {
-            if (to.ids[k] == gone.ids[i] && broker_list_has(to, come.ids[i]))
-                return false;
-            if (to.ids[k] == gone.ids[i])
-                to.ids[k] = come.ids[i];
-        }
-    }
+    const struct plan_move planned = *m;
     m->from = now;
-    m->to = to;
+    m->to = healed_target(c, &planned, now);
+    change->plan.bytes_total += m->size * (plan_move_copies(m) - plan_move_copies(&planned));
+    s->chunk_changed |= !broker_list_equal(now, planned.from);
+    if (!broker_list_equal(m->to, planned.to)) {
+        struct plan_move diverted = {.topic = m->topic, .index = m->index, .from = planned.to, .to = m->to};
+        autopilot_note_diversion(c, &diverted, change->records);
+        plan_change_report_diversion(change, m);
+    }
     return true;
 }
 
@@ -165,37 +182,30 @@ static void renew(struct controller *c, const struct plan_move *m, const struct 
 }
 
 // Starts or skips a pending move. False: it stays pending.
-static bool advance(struct step *s, const struct plan_move *planned)
+static bool advance(struct step *s, struct plan_move *m)
 {
     struct plan_change *change = &s->change;
     struct controller *c = change->c;
-    if (hmap_get(&s->busy, key_of(s, planned)))
+    if (hmap_get(&s->busy, key_of(s, m)))
         return false;
-    struct plan_move m = *planned;
-    const struct image_partition *p = image_partition(c->image, m.topic, m.index);
-    bool applies = p && (plan_heads_for(c, p, m.from) || follow_healing(c, &m, p));
-    if (!applies || !targets_registered(c, &m) || (plan_move_renews(&m) && !needs_renewal(c, &m, p))) {
-        plan_change_count(change, planned, false);
+    const struct image_partition *p = image_partition(c->image, m->topic, m->index);
+    bool applies = p && (plan_heads_for(c, p, m->from) || follow_healing(s, m, p));
+    if (!applies || !targets_registered(c, m) || (plan_move_renews(m) && !needs_renewal(c, m, p))) {
+        plan_change_count(change, m, false);
         return true;
     }
-    if (!slots_free(s, &m, p) || plan_move_obstacle(c, &m, p))
+    if (!slots_free(s, m, p) || plan_move_obstacle(c, m, p))
         return false;
-    slots_take(s, &m, p, true);
-    (void)controller__seen(&s->busy, key_of(s, &m));
-    change->plan.bytes_total += m.size * (plan_move_copies(&m) - plan_move_copies(planned));
-    throttle_add_move(&change->throttle, &change->plan, &m);
-    if (plan_move_renews(&m))
-        renew(c, &m, p, change->records);
+    slots_take(s, m, p, true);
+    (void)controller__seen(&s->busy, key_of(s, m));
+    throttle_add_move(&change->throttle, &change->plan, m);
+    if (plan_move_renews(m))
+        renew(c, m, p, change->records);
     else
-        reassignment__start_sized(c, image_topic(c->image, m.topic), m.index, m.to, plan_move_size(c, &m),
+        reassignment__start_sized(c, image_topic(c->image, m->topic), m->index, m->to, plan_move_size(c, m),
                                   change->records);
-    if (!broker_list_equal(m.to, planned->to)) {
-        struct plan_move diverted = {.topic = m.topic, .index = m.index, .from = planned->to, .to = m.to};
-        autopilot_note_diversion(c, &diverted, change->records);
-        plan_change_report_diversion(change, &m);
-    }
-    autopilot_note_departure(c, &m, change->records);
-    plan_write_running(&m, true, change->records);
+    autopilot_note_departure(c, m, change->records);
+    plan_write_running(m, true, change->records);
     return true;
 }
 
@@ -232,8 +242,9 @@ static void store_chunk(struct step *s, int64_t chunk, struct plan_moves moves)
     for (int32_t i = 0; i < moves.count; i++)
         if (moves.items[i].to.ids)
             left.items[left.count++] = moves.items[i];
-    if (left.count < moves.count)
+    if (left.count < moves.count || s->chunk_changed)
         plan_write_chunk(chunk, left, s->change.records);
+    s->chunk_changed = false;
 }
 
 static void try_move(struct step *s, struct plan_move *m)

@@ -499,6 +499,42 @@ static void a_pending_move_whose_lost_replica_was_replaced_needs_no_other_broker
         assert_on(f, i, ON(1, 4, 5));
 }
 
+// A move that is to empty broker 2 waits, because its new broker was the only one to heal with.
+static void heal_onto_the_target_of_a_pending_move(struct flight *f)
+{
+    begin_on(f, AUTOPILOT_HEAL, 4, 0, 1, ON(1, 2, 3));
+    assert_int_equal(start_plan(f, "mine", 1, ON(1, 4, 3), 0), KE_NONE);
+    assert_int_equal(flight_steer(f, MOVE_PLAN_PAUSE), KE_NONE);
+    cluster_gone(&f->k, 3);
+    fly(f, TIMEOUT + 5 * MINUTE);
+    assert_on(f, 0, ON(1, 2, 4));
+    assert_int_equal(flight_steer(f, MOVE_PLAN_RESUME), KE_NONE);
+    fly(f, 2 * MINUTE);
+    assert_int_equal(plan_read(f->k.img).state, MOVE_PLAN_RUNNING);
+    assert_int_equal(flight_waits(f, "operator", true), 1);
+}
+
+static void a_pending_move_whose_target_has_healed_goes_on_when_the_lost_broker_returns(void **state)
+{
+    struct flight *f = *state;
+    heal_onto_the_target_of_a_pending_move(f);
+    flight_revive(f, 3);
+    fly(f, HOUR);
+    assert_on(f, 0, ON(1, 4, 3));
+    assert_int_equal(plan_read(f->k.img).bytes_done, plan_read(f->k.img).bytes_total);
+}
+
+static void a_pending_move_whose_target_has_healed_gets_another_broker(void **state)
+{
+    struct flight *f = *state;
+    heal_onto_the_target_of_a_pending_move(f);
+    flight_add_broker(f, 5, 0);
+    fly(f, 5 * MINUTE);
+    assert_on(f, 0, ON(1, 4, 5));
+    assert_int_equal(plan_read(f->k.img).state, MOVE_PLAN_DONE);
+    assert_int_equal(plan_read(f->k.img).bytes_done, plan_read(f->k.img).bytes_total);
+}
+
 static void running_and_pending_moves_to_a_lost_broker_get_a_new_target(void **state)
 {
     struct flight *f = *state;
@@ -794,6 +830,8 @@ TEST_GROUP("autopilot_moves")
         flight_test(any_move_is_stalled_only_while_no_copy_to_its_broker_gains),
         flight_test(healing_runs_beside_a_paused_plan_which_then_reaches_its_goal),
         flight_test(a_pending_move_whose_lost_replica_was_replaced_needs_no_other_broker),
+        flight_test(a_pending_move_whose_target_has_healed_goes_on_when_the_lost_broker_returns),
+        flight_test(a_pending_move_whose_target_has_healed_gets_another_broker),
         flight_test(running_and_pending_moves_to_a_lost_broker_get_a_new_target),
         flight_test(an_operators_plan_leaves_healing_of_other_partitions_running),
         flight_test(a_rollback_during_healing_in_an_unthrottled_plan_leaves_no_throttle),
