@@ -134,6 +134,12 @@ static struct broker_list healed_target(struct controller *c, const struct plan_
         for (int32_t k = 0; k < to.count; k++)
             if (to.ids[k] == gone.ids[i] && !broker_list_has(to, come.ids[i]))
                 to.ids[k] = come.ids[i];
+    // A replacement of a replica that was to leave may stay, and spares the move a wait for a broker that is
+    // down.
+    struct broker_list spare = broker_list_minus(c->arena, come, to);
+    for (int32_t k = 0, used = 0; k < to.count && used < spare.count; k++)
+        if (!broker_list_has(now, to.ids[k]) && !image_broker_active(image_broker(c->image, to.ids[k])))
+            to.ids[k] = spare.ids[used++];
     return to;
 }
 

@@ -535,6 +535,19 @@ static void a_pending_move_whose_target_has_healed_gets_another_broker(void **st
     assert_int_equal(plan_read(f->k.img).bytes_done, plan_read(f->k.img).bytes_total);
 }
 
+static void a_pending_move_ends_when_healing_has_emptied_its_broker(void **state)
+{
+    struct flight *f = *state;
+    heal_onto_the_target_of_a_pending_move(f);
+    cluster_gone(&f->k, 2);
+    fly(f, 3 * TIMEOUT);
+    flight_add_broker(f, 5, 0);
+    assert_int_equal(flight_alter(f, AUTOPILOT_CONFIRM, 0), KE_NONE);
+    fly(f, 2 * TIMEOUT + 5 * MINUTE);
+    assert_on(f, 0, ON(1, 4, 5));
+    assert_int_equal(plan_read(f->k.img).state, MOVE_PLAN_DONE);
+}
+
 static void running_and_pending_moves_to_a_lost_broker_get_a_new_target(void **state)
 {
     struct flight *f = *state;
@@ -832,6 +845,7 @@ TEST_GROUP("autopilot_moves")
         flight_test(a_pending_move_whose_lost_replica_was_replaced_needs_no_other_broker),
         flight_test(a_pending_move_whose_target_has_healed_goes_on_when_the_lost_broker_returns),
         flight_test(a_pending_move_whose_target_has_healed_gets_another_broker),
+        flight_test(a_pending_move_ends_when_healing_has_emptied_its_broker),
         flight_test(running_and_pending_moves_to_a_lost_broker_get_a_new_target),
         flight_test(an_operators_plan_leaves_healing_of_other_partitions_running),
         flight_test(a_rollback_during_healing_in_an_unthrottled_plan_leaves_no_throttle),
