@@ -23,6 +23,7 @@
 #define KAFKA_EPOCHS 40  // that Kafka's copy is ahead
 #define KAFKA_GAP_EACH 4 // one batch of so many is missing from it
 #define PATH_BYTES 200
+#define EXTENT_BYTES_MAX 10240 // the largest index.interval.bytes, and one batch of this topic
 
 struct copied_file {
     struct copied_file *next;
@@ -203,12 +204,31 @@ static void put_files(struct run *r, const struct sim_node *n, const struct copi
         vfs_faulty_add(disk, dir, LOG_RESTORED_NAME, SLICE_NULL);
 }
 
+static size_t intact_batch_size(const uint8_t *bytes, size_t size)
+{
+    struct batch_iter it = batch_iter_of(slice_of(bytes, size));
+    return batch_iter_next(&it) && batch_check_crc(it.batch, NULL) == 0 ? it.size : 0;
+}
+
+// Files that were taken after a power cut may have a hole, which is damage rather than a torn end. A broker
+// refuses the whole extent around damage, so the intact batches just before the hole are not owed either.
+static size_t owed_bytes(const struct copied_file *segment)
+{
+    size_t intact = 0, size;
+    while ((size = intact_batch_size(segment->bytes + intact, segment->size - intact)) > 0)
+        intact += size;
+    for (size_t at = intact + 1; at < segment->size; at++)
+        if (intact_batch_size(segment->bytes + at, segment->size - at) > 0)
+            return intact > EXTENT_BYTES_MAX ? intact - EXTENT_BYTES_MAX : 0;
+    return intact;
+}
+
 static void owe_files(struct sim_copies *book, const struct copied_file *files)
 {
     book->count = book->trimmed = book->served = 0;
     for (const struct copied_file *f = files; f; f = f->next)
-        for (struct batch_iter it = batch_iter_of(slice_of(f->bytes, is_segment(f) ? f->size : 0));
-             batch_iter_next(&it) && batch_check_crc(it.batch, NULL) == 0;) {
+        for (struct batch_iter it = batch_iter_of(slice_of(f->bytes, is_segment(f) ? owed_bytes(f) : 0));
+             batch_iter_next(&it);) {
             MUST(book->count < COPIES_BATCHES_MAX);
             book->owed[book->count++] = (struct owed_batch){.offset = batch_base_offset(it.batch),
                                                             .next = batch_next_offset(it.batch),
@@ -435,6 +455,8 @@ static unsigned first_lacking(struct run *r, const struct sim_node *n)
     for (; i < book->count; i++) {
         struct slice batch =
             disk_log_find(world_host_disk(n->host), dir, book->owed[i].offset, false, &cursor);
+        if (slice_is_null(batch)) // it may have been appended behind a hole of the copy
+            batch = disk_log_search(world_host_disk(n->host), dir, book->owed[i].offset, &cursor);
         if (slice_is_null(batch))
             batch = remote_log_find(&remote, book->owed[i].offset);
         if (slice_is_null(batch) || batch_crc(batch.data) != book->owed[i].crc)
