@@ -312,6 +312,7 @@ BUGS = [
     Bug('outcomes-not-stored', 'core/txn/outcomes.c', 'if (tags)', 'if (false)', TXN_COORDINATOR),
     Bug('healthy-transaction-is-aborted', 'core/txn/resolve.c', '? VERDICT_ONGOING :', '? VERDICT_ABORT :', TRANSACTIONS),
     Bug('lost-marker-stays-lost', 'core/server/partition/partition_unresolved.c', 'p->env->ops->resolve_txns != NULL', 'false', LOST_MARKER),
+    Bug('late-marker-ends-the-next-transaction', 'core/server/partition/partition_unresolved.c', 'e->txn_first_offset < arrival', 'true', BROKER_FILES),
     Bug('every-pattern-pays', 'core/shard/name_patterns.c', '> (double)largest * kept', '> (double)largest * kept * 0', SIM),
     Bug('markers-not-retried', 'core/txn/ending.c', 'if (failed)', 'if (false)', SIM),
 

@@ -15,6 +15,7 @@ struct marker_part {
     struct marker_write *write;
     struct txn_partition *result;
     struct partition *partition; // one reference; NULL unless it goes through the data plane
+    log_offset arrival;          // the partition's log end at that time
     struct commit_part commit;
     uint8_t batch[MARKER_BYTES];
 };
@@ -78,6 +79,7 @@ static void append(struct marker_write *w)
                                                    .size = sizeof batch,
                                                    .marker = &w->marker,
                                                    .resolves = w->resolves,
+                                                   .arrival = part->arrival,
                                                    .span = &part->result->span};
         commit_add(&w->commit, &part->commit, part->partition);
     }
@@ -116,6 +118,7 @@ static void route(struct marker_write *w, struct marker_part *part)
         struct partition *local =
             partition_cache_find(&w->loop->partitions, b->replicas, topic_id(t), p->index);
         part->partition = local ? partition_ref(local) : NULL;
+        part->arrival = local ? partition_marker_arrival(local) : 0;
         p->error = KE_NOT_LEADER_OR_FOLLOWER;
     }
 }

@@ -102,11 +102,12 @@ static bool may_overtake(const struct stretch *s, struct producer_states *states
     return !is_oldest || e->follows_refused;
 }
 
-// Whether the entry has to wait until its producer's open transaction is resolved.
+// Whether the entry has to be sent again because of its producer's open transaction.
 static bool meets_unresolved(const struct stretch *s, struct append_entry *e, const struct producer_batch *b)
 {
     if (e->marker != NULL)
-        return !partition_admits_marker_locked(s->p, e->marker, e->resolves, s->next, e->span);
+        return partition_marker_is_overtaken_locked(s->p, e->marker->producer_id, e->arrival) ||
+               !partition_admits_marker_locked(s->p, e->marker, e->resolves, s->next, e->span);
     return b->transactional && !partition_admits_txn_batch_locked(s->p, b->producer_id, b->producer_epoch);
 }
 

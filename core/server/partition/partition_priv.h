@@ -46,6 +46,7 @@ struct partition_adoption {
 // The open transactions that a leader has to ask about (partition_unresolved.h).
 struct partition_unresolved {
     log_offset inherited_below; // those that begin below it are unresolved, unless `standings` says otherwise
+    _Atomic log_offset led_end; // the log end for partition_marker_arrival, which takes no lock
     struct hmap *standings;     // by producer id; NULL none
     uint32_t generation;        // rises with `inherited_below`, and voids the earlier questions
     bool is_queued;             // broker_ops.resolve_txns has it

@@ -96,6 +96,7 @@ void partition_inherit_txns_locked(struct partition *p)
     partition_forget_unresolved(p);
     p->unresolved.generation++;
     p->unresolved.inherited_below = p->state.log_end;
+    partition_publish_end_locked(p);
     const struct producer_states *producers =
         has_resolver(p) && p->state.log_end > 0 ? producers_of(p) : NULL;
     if (producers && producer_states_first_open(producers) >= 0)
@@ -163,6 +164,26 @@ bool partition_admits_txn_batch_locked(struct partition *p, int64_t producer_id,
             *s = (struct standing){e->txn_first_offset, STAGE_DUE, .is_superseded = true};
     }
     return !e || !must_wait(p, e);
+}
+
+void partition_publish_end_locked(struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    atomic_store_explicit(&p->unresolved.led_end, p->state.log_end, memory_order_release);
+}
+
+log_offset partition_marker_arrival(const struct partition *p)
+{
+    return atomic_load_explicit(&p->unresolved.led_end, memory_order_acquire);
+}
+
+bool partition_marker_is_overtaken_locked(struct partition *p, int64_t producer_id, log_offset arrival)
+{
+    const struct producer_entry *e = find_open(p, producer_id);
+    if (!e || e->txn_first_offset < arrival)
+        return false;
+    partition_publish_end_locked(p); // a repeated marker must pass, however the log has come by its end
+    return true;
 }
 
 // A marker that needs a new file is checked several times.

@@ -40,8 +40,15 @@ void partition_forget_unresolved(struct partition *p);
 
 // Whether a transactional batch of this producer may be appended. If not, the client should try again.
 bool partition_admits_txn_batch_locked(struct partition *p, int64_t producer_id, int16_t producer_epoch);
-// The same for a marker that is about to get `offset`. Tells `span` if so. `resolves` is NULL, or the only
-// transaction that the marker may end. A presumed abort that ends a transaction is reported as a loss.
+// A coordinator repeats a marker if its connection breaks. The first copy may then still wait for the disk,
+// while the second copy ends the transaction and the producer begins its next one. Without a new producer
+// epoch, the first copy would end that one too. So a marker ends no transaction that began after it arrived.
+log_offset partition_marker_arrival(const struct partition *p); // takes no lock
+bool partition_marker_is_overtaken_locked(struct partition *p, int64_t producer_id, log_offset arrival);
+void partition_publish_end_locked(struct partition *p); // after the leader's log has grown
+// Like partition_admits_txn_batch_locked, for a marker that is about to get `offset`. Tells `span` if so.
+// `resolves` is NULL, or the only transaction that the marker may end. A presumed abort that ends a
+// transaction is reported as a loss.
 bool partition_admits_marker_locked(struct partition *p, const struct txn_marker *marker,
                                     const struct unresolved_txn *resolves, log_offset offset,
                                     struct txn_span *span);

@@ -4,6 +4,7 @@
 
 #include "core/record/builder.h"
 #include "core/server/partition/partition_priv.h"
+#include "core/server/partition/partition_unresolved.h"
 #include "core/server/partition/partition_usage.h"
 #include "core/server/partition/traffic.h"
 #include "storage/log/log_prepare.h"
@@ -80,6 +81,7 @@ void partition_led_locked(struct partition *p, size_t bytes, size_t visible_byte
     p->state.unsynced_from = partition_unsynced_from(p);
     if (partition_state_appended(&p->state, end, now))
         partition_high_watermark_moved_locked(p, visible_bytes, wl);
+    partition_publish_end_locked(p);
     partition_usage_time_copies_locked(p);
     partition_wake_watches_locked(p, bytes, false, wl);
 }

@@ -362,6 +362,7 @@ void share_end_transaction(int64_t producer_id, bool commit)
     assert_int_equal(builder_marker(&b, &options, commit, 0, 1000, &batch), 0);
     struct appending a = {.entry = entry_of(batch)};
     a.entry.marker = &(struct txn_marker){.producer_id = producer_id, .commit = commit};
+    a.entry.arrival = INT64_MAX;
     on_broker(append, &a);
     builder_fini(&b);
 }

@@ -346,6 +346,7 @@ static void append_a_lost_abort(void *data)
     uint8_t bytes[MARKER_BYTES];
     marker_build(&lost, now, bytes);
     struct append_entry marker = {.batch = bytes, .size = sizeof bytes, .marker = &lost, .resolves = &txn};
+    marker.arrival = partition_marker_arrival(watched);
     during_create = offer_the_next_commit;
     assert_int_equal(partition_append(watched, &(struct append_entry *){&marker}, now, &wl), 0);
     wake_list_send(&wl);
@@ -359,6 +360,49 @@ static void a_lost_marker_that_waits_for_a_roll_is_not_overtaken_by_the_next(voi
     send_batches(0, 2);
     expect_batches(0, 2);
     assert_true(world_call_bare(world_host_node(f.host), append_a_lost_abort, NULL));
+}
+
+static void append_in_transaction(int32_t sequence)
+{
+    struct slice batch = fixture_batch(&f, 1, 8, sequence);
+    struct append_entry e = {
+        .batch = (uint8_t *)(uintptr_t)batch.data, .size = batch.len, .guard = PRODUCER_GUARD_WAIVED};
+    struct wake_list wl = {.count = 0};
+    batch_set_attributes(e.batch, BATCH_TRANSACTIONAL);
+    assert_int_equal(
+        partition_append(watched, &(struct append_entry *){&e}, batch_max_timestamp(e.batch), &wl), 0);
+    wake_list_send(&wl);
+    assert_int_equal(e.error, KE_NONE);
+}
+
+static int16_t append_abort(log_offset arrival)
+{
+    struct txn_marker marker = {.producer_id = 8};
+    time_ms now = node_wall(world_host_node(f.host));
+    uint8_t bytes[MARKER_BYTES];
+    marker_build(&marker, now, bytes);
+    struct append_entry e = {.batch = bytes, .size = sizeof bytes, .marker = &marker, .arrival = arrival};
+    struct wake_list wl = {.count = 0};
+    assert_int_equal(partition_append(watched, &(struct append_entry *){&e}, now, &wl), 0);
+    wake_list_send(&wl);
+    return e.error;
+}
+
+static void append_a_late_copy_of_an_abort(void *data)
+{
+    append_in_transaction(0);
+    log_offset first_copy = partition_marker_arrival(watched);
+    assert_int_equal(append_abort(partition_marker_arrival(watched)), KE_NONE);
+    append_in_transaction(1);
+    assert_int_equal(append_abort(first_copy), KE_NOT_ENOUGH_REPLICAS);
+    assert_int_equal(append_abort(partition_marker_arrival(watched)), KE_NONE);
+}
+
+static void a_marker_that_has_waited_for_the_disk_does_not_end_the_next_transaction(void **state)
+{
+    send_batches(0, 2);
+    expect_batches(0, 2);
+    assert_true(world_call_bare(world_host_node(f.host), append_a_late_copy_of_an_abort, NULL));
 }
 
 static void try_a_small_append(void)
@@ -650,28 +694,30 @@ static void a_closed_segment_is_reopened_on_a_pool(void **state)
 TEST_GROUP("broker_files")
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {TEST(pipelined_appends_stay_in_order_across_the_first_write_and_rolls),
-                                       TEST(a_closed_segment_is_reopened_on_a_pool),
-                                       TEST(a_request_sees_the_records_that_waited_in_front_of_it),
-                                       TEST(other_partitions_and_readers_go_on_while_a_roll_waits),
-                                       TEST(batches_that_queued_behind_a_job_need_no_second_one),
-                                       TEST(batches_that_wait_for_a_file_time_out_and_are_never_written),
-                                       TEST(a_timeout_spares_later_batches_and_those_without_an_answer),
-                                       TEST(a_first_batch_that_has_timed_out_is_not_overtaken),
-                                       TEST(a_batch_stops_waiting_for_a_file_when_the_leadership_goes),
-                                       TEST(a_batch_is_withdrawn_in_the_middle_of_its_roll),
-                                       TEST(a_lost_marker_that_waits_for_a_roll_is_not_overtaken_by_the_next),
-                                       TEST(another_loop_does_not_append_during_a_roll),
-                                       TEST(a_roll_without_space_refuses_the_batch_and_a_retry_succeeds),
-                                       TEST(the_first_roll_after_a_crash_syncs_on_the_pool),
-                                       TEST(a_fetch_has_its_index_read_or_rebuilt_on_the_pool),
-                                       TEST(a_search_by_time_reads_indexes_without_the_lock),
-                                       TEST(a_move_between_directories_ends_without_the_lock),
-                                       TEST(an_idle_log_is_loaded_without_the_lock),
-                                       TEST(retention_examines_an_idle_log_without_the_lock),
-                                       TEST(an_epoch_that_begins_during_a_load_is_kept),
-                                       TEST(retention_reads_indexes_rolls_and_renames_without_the_lock),
-                                       TEST(appends_and_reads_go_on_while_retention_renames),
-                                       TEST(segments_of_deleted_records_go_without_the_lock_and_stay_gone)};
+    const struct CMUnitTest tests[] = {
+        TEST(pipelined_appends_stay_in_order_across_the_first_write_and_rolls),
+        TEST(a_closed_segment_is_reopened_on_a_pool),
+        TEST(a_request_sees_the_records_that_waited_in_front_of_it),
+        TEST(other_partitions_and_readers_go_on_while_a_roll_waits),
+        TEST(batches_that_queued_behind_a_job_need_no_second_one),
+        TEST(batches_that_wait_for_a_file_time_out_and_are_never_written),
+        TEST(a_timeout_spares_later_batches_and_those_without_an_answer),
+        TEST(a_first_batch_that_has_timed_out_is_not_overtaken),
+        TEST(a_batch_stops_waiting_for_a_file_when_the_leadership_goes),
+        TEST(a_batch_is_withdrawn_in_the_middle_of_its_roll),
+        TEST(a_lost_marker_that_waits_for_a_roll_is_not_overtaken_by_the_next),
+        TEST(a_marker_that_has_waited_for_the_disk_does_not_end_the_next_transaction),
+        TEST(another_loop_does_not_append_during_a_roll),
+        TEST(a_roll_without_space_refuses_the_batch_and_a_retry_succeeds),
+        TEST(the_first_roll_after_a_crash_syncs_on_the_pool),
+        TEST(a_fetch_has_its_index_read_or_rebuilt_on_the_pool),
+        TEST(a_search_by_time_reads_indexes_without_the_lock),
+        TEST(a_move_between_directories_ends_without_the_lock),
+        TEST(an_idle_log_is_loaded_without_the_lock),
+        TEST(retention_examines_an_idle_log_without_the_lock),
+        TEST(an_epoch_that_begins_during_a_load_is_kept),
+        TEST(retention_reads_indexes_rolls_and_renames_without_the_lock),
+        TEST(appends_and_reads_go_on_while_retention_renames),
+        TEST(segments_of_deleted_records_go_without_the_lock_and_stay_gone)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
