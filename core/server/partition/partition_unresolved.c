@@ -179,6 +179,7 @@ log_offset partition_marker_arrival(const struct partition *p)
 
 bool partition_marker_is_overtaken_locked(struct partition *p, int64_t producer_id, log_offset arrival)
 {
+    MUST_HOLD(&p->lock);
     const struct producer_entry *e = find_open(p, producer_id);
     if (!e || e->txn_first_offset < arrival)
         return false;
