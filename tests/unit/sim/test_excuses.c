@@ -12,6 +12,7 @@ static const char *const without_excuse[] = {
     "After a crash, every copy has a bad block",
     "A [clock is ahead]",
     "An idempotent producer retries",
+    "A transactional producer uses version 1", // checked in full
     "Short-lived groups or transactional ids",
     "With four or more voters",
     "A controller or one of the partition's brokers runs",
