@@ -88,6 +88,41 @@ static struct history_entry fork_of(const struct shard *s, const struct share_ke
     return fork;
 }
 
+static bool is_in_drill(const struct mirrored_partition *p)
+{
+    return p->mode == MIRROR_MODE_PROMOTED && p->fork_kind == FORK_OF_DRILL;
+}
+
+// After a failback, the mirror may have copied no start: the group may have its start from real work here, or
+// none at all. The drill's progress below the cut would then outlast the drill. So the first change in a
+// drill keeps the start to go back to, which is the beginning for a group without one. Returns whether it
+// did.
+static bool keep_start_for_discard(const struct shard *s, const struct share_key *key,
+                                   const struct mirrored_partition *p, struct share_entry *e)
+{
+    struct mirrored_topic origin;
+    if (!is_in_drill(p) || e->state.leader_epoch >= p->fork_epoch ||
+        !mirrored_topic_of(s->image, key->topic_id, &origin) || origin.adopted == 0)
+        return false;
+    log_offset start = e->state.start > 0 ? e->state.start : 0;
+    log_offset limit = predates_cut(p, &e->state) ? limit_after_cut(s, key, p, e) : start;
+    e->copied_start = limit < start ? limit : start;
+    return true;
+}
+
+// Real work outdates the copied start. A discard after a later failback would make the group repeat that
+// work.
+static bool drop_copied_start(const struct shard *s, const struct share_key *key, struct share_entry *e)
+{
+    if (e->copied_start < 0)
+        return false;
+    struct mirrored_partition p = mirrored_partition_in(s->image, key->topic_id, key->partition);
+    if (p.mode != MIRROR_MODE_PROMOTED || is_in_drill(&p) || predates_cut(&p, &e->state))
+        return false;
+    e->copied_start = SHARE_UNSET;
+    return true;
+}
+
 static int16_t initialize(struct shard *s, struct shard_call *call, const struct share_key *key,
                           struct share_entry *e, const struct share_state *in)
 {
@@ -103,12 +138,14 @@ static int16_t initialize(struct shard *s, struct shard_call *call, const struct
     if (!e && !shard_may_grow(s, 0, share_entry__bytes(key->group.len, 0)))
         return refuse_growth(call);
     e = e ? e : share_table__add(s, key);
+    struct mirrored_partition p = mirrored_partition_in(s->image, key->topic_id, key->partition);
+    if (keep_start_for_discard(s, key, &p, e)) // the first read must not take the new start for that one
+        e->state.leader_epoch = p.fork_epoch;
     share_entry__set(s, e,
                      &(struct share_state){.state_epoch = in->state_epoch,
                                            .leader_epoch = e->state.leader_epoch,
                                            .start = in->start,
                                            .complete = in->start == SHARE_UNSET ? SHARE_UNSET : 0});
-    struct mirrored_partition p = mirrored_partition_in(s->image, key->topic_id, key->partition);
     struct history_entry fork = promotion_of(&p);
     if (predates_cut(&p, &e->state)) // but this start was chosen after the cut
         e->state.leader_epoch = p.cut_epoch;
@@ -164,34 +201,18 @@ static int16_t limit_to_fork(struct shard *s, struct shard_call *call, const str
     return KE_NONE;
 }
 
-// After a failback, a drill may come before the mirror has copied a start. The start that the group has from
-// its real work here must then take that place, or the drill's progress below the cut would outlast the
-// drill.
-static bool begins_drill_with_own_start(const struct shard *s, const struct share_key *key,
-                                        const struct share_entry *e, leader_epoch reader)
-{
-    struct mirrored_partition p = mirrored_partition_in(s->image, key->topic_id, key->partition);
-    struct mirrored_topic origin;
-    return p.mode == MIRROR_MODE_PROMOTED && p.fork_kind == FORK_OF_DRILL &&
-           e->state.leader_epoch < p.fork_epoch && reader >= p.fork_epoch &&
-           (e->copied_start < 0 || e->state.start < e->copied_start) &&
-           mirrored_topic_of(s->image, key->topic_id, &origin) && origin.adopted != 0;
-}
-
 static int16_t read_state(struct shard *s, struct shard_call *call, const struct share_key *key,
                           struct share_entry *e, struct share_state *state)
 {
     int16_t error = check_leader(call, e, state->leader_epoch);
     if (error != KE_NONE)
         return error;
-    bool keeps_start = begins_drill_with_own_start(s, key, e, state->leader_epoch);
+    struct mirrored_partition p = mirrored_partition_in(s->image, key->topic_id, key->partition);
+    if (state->leader_epoch >= p.fork_epoch && keep_start_for_discard(s, key, &p, e))
+        share_records__snapshot(s, e);
     error = limit_to_fork(s, call, key, e, state->leader_epoch);
     if (error != KE_NONE)
         return error;
-    if (keeps_start && e->state.start >= 0) {
-        e->copied_start = e->state.start;
-        share_records__snapshot(s, e);
-    }
     if (state->leader_epoch > e->state.leader_epoch) {
         e->state.leader_epoch = state->leader_epoch;
         record_change(s, e, (struct share_batches){0});
@@ -248,7 +269,10 @@ static int16_t write_state(struct shard *s, struct shard_call *call, const struc
     if (!shard_may_grow(s, bytes, share_entry__bytes(key->group.len, next.batches_count) - bytes))
         return refuse_growth(call);
     share_entry__set(s, e, &next);
-    record_change(s, e, share_state_batches(&update));
+    if (drop_copied_start(s, key, e)) // only a snapshot record has it
+        share_records__snapshot(s, e);
+    else
+        record_change(s, e, share_state_batches(&update));
     return KE_NONE;
 }
 

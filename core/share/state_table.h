@@ -19,7 +19,8 @@ struct share_entry {
     time_ms changed;          // when a change last caused a snapshot
     // The start that its last initialization asked for. It is not stored, so it is SHARE_UNSET after a load.
     log_offset initial_start;
-    log_offset copied_start; // the last that it had while its topic was a mirror's copy; SHARE_UNSET: none
+    log_offset
+        copied_start; // the start that a discard goes back to; SHARE_UNSET: none, or outdated by real work
     uint32_t name_bytes;
     uint8_t name[]; // topic id, partition, group
 };

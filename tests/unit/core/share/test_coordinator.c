@@ -548,6 +548,30 @@ static void a_drill_after_a_failback_leaves_the_start_of_the_real_work(void **st
     assert_int_equal(ask(f, SHARE_STATE_READ, 3).start, 30); // as a worker that outlasts the drill does
 }
 
+static void real_work_outdates_a_copied_start_although_no_worker_joins_the_drill(void **state)
+{
+    struct fixture *f = *state;
+    struct mirrored_partition role = mirrored_partition_new(MIRROR_MODE_COPY);
+    const struct mirrored_partition source = role;
+    switch_to(f, ONLY_COPIED, &role);
+    assert_int_equal(initialize(f, 0, 10), KE_NONE);
+    mirrored_partition_promote(&role, 2, false);
+    mirrored_partition_fork_at(&role, 40, 0);
+    switch_to(f, ONLY_COPIED, &role);
+    assert_int_equal(ask(f, SHARE_STATE_READ, 2).start, 10);
+    assert_int_equal(write_start(f, 0, 2, 30, 0), KE_NONE);
+    reload(f);
+    mirrored_partition_follow(&role, &source.history, 3, 40);
+    role.cut_done = true;
+    switch_to(f, FAILED_BACK, &role);
+    mirrored_partition_promote(&role, 4, true);
+    mirrored_partition_fork_at(&role, 50, 0);
+    switch_to(f, FAILED_BACK, &role);
+    mirrored_partition_discard(&role, 5);
+    switch_to(f, FAILED_BACK, &role);
+    assert_int_equal(ask(f, SHARE_STATE_SUMMARIZE, 0).start, 30);
+}
+
 static void a_discard_leaves_a_state_without_a_copied_start_to_the_mirror(void **state)
 {
     struct fixture *f = *state;
@@ -584,6 +608,7 @@ TEST_GROUP("coordinator")
         SHARE_TEST(the_state_of_a_deleted_topic_goes_at_once_or_after_the_next_load),
         SHARE_TEST(overlapping_writes_in_any_order_give_the_highest_count_and_state),
         SHARE_TEST(a_drill_after_a_failback_leaves_the_start_of_the_real_work),
+        SHARE_TEST(real_work_outdates_a_copied_start_although_no_worker_joins_the_drill),
         SHARE_TEST(a_discard_leaves_a_state_without_a_copied_start_to_the_mirror),
         cmocka_unit_test(a_key_is_split_from_the_right_and_hashed_as_text),
     };
