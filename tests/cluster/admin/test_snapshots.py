@@ -409,6 +409,19 @@ def test_a_damaged_manifest_costs_one_topic_and_stops_the_expiry_of_files(backup
 
 # ---- expiry
 
+def test_a_restore_counts_no_record_that_only_an_expired_snapshot_had(backup: Backup, site: Site) -> None:
+    filled(site, 'counted', b'a', b'b')
+    backup.create('counted')
+    site.write('counted', b'c')
+    backup.create('counted')
+    trim(site, 'counted', 2)
+    backup.create('counted')
+    assert [row['records'] for row in backup.run('restore', 'counted', '--as', 'counted-all')] == [3]
+    backup.run('expire', '--keep-last', '1')
+    assert [row['records'] for row in backup.run('restore', 'counted', '--as', 'counted-rest')] == [1]
+    assert site.values('counted-rest') == ['c']
+
+
 def test_expiry_keeps_each_selection_its_last_good_snapshot_and_foreign_files(backup: Backup, site: Site) -> None:
     for topic in 'rare', 'often', 'gone':
         filled(site, topic, b'a')

@@ -125,5 +125,8 @@ int archive_read(struct archive *ar, const json_t *names, enum archive_depth dep
     for (size_t i = 0; err == 0 && i < count; i++)
         if ((depth == ARCHIVE_ALL || !lists[i]) && json_object_get(ar->folders, names_at(names, i)))
             err = read_old_manifests(ar, names_at(names, i), &lists[i]);
+    for (size_t i = 0; depth == ARCHIVE_ALL && i < count; i++)
+        for (struct series *s = lists[i]; s; s = s->older)
+            series_count_listed(s);
     return backup_status(ar->a, err);
 }

@@ -109,6 +109,8 @@ void series_shed(struct series_partition *p, bool compacted);
 // Takes back the files that were dropped since an older manifest, or notes their offsets as unjoined.
 // `older` is then only good to be freed.
 void series_extend_back(struct series *s, struct series *older, bool compacted);
+// Stops counting the dropped files that no older manifest has given back, since their snapshots have expired.
+void series_count_listed(struct series *s);
 // Leaves what the topic had when the manifest was taken.
 void series_narrow(struct series *s);
 

@@ -146,6 +146,12 @@ void series_extend_back(struct series *s, struct series *older, bool compacted)
     }
 }
 
+void series_count_listed(struct series *s)
+{
+    for (int32_t i = 0; i < s->partitions_count; i++)
+        count_listed(&s->partitions[i]);
+}
+
 // A manifest limits a group's offset to the end of its records, and an emptied log may have started beyond
 // that.
 static void raise_positions(const struct series *s, json_t *rows)
