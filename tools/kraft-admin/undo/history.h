@@ -52,6 +52,7 @@ struct event_undo {
     struct uuid replaces; // a namesake that never had a record; zero none
     struct slice topic, outcome;
     bool has_timed_out;
+    bool lacks_topics; // the controller has refused, since the entry's topics are deleted
 };
 struct admin_result event_undo_try(struct admin *a, struct admin_patience patience,
                                    struct event_undo *u);                    // changes nothing

@@ -79,6 +79,7 @@ static struct admin_result ask(struct admin *a, struct admin_patience patience, 
 static struct admin_result take_answer(struct admin *a, struct event_undo *u,
                                        const struct kp_alter_history_response *r)
 {
+    u->lacks_topics = r->error_code == KE_UNKNOWN_TOPIC_OR_PARTITION;
     if (r->error_code != KE_NONE && r->error_code != KE_DUPLICATE_RESOURCE)
         return history_refusal(a, u->entry, r->error_code, r->error_message);
     u->topic = r->topic;

@@ -173,11 +173,30 @@ static void assign_rounds(struct admin *a, struct plan *p)
     hmap_fini(&newer);
 }
 
-static void try_step(struct admin *a, struct step *s)
+static bool is_standing_deletion(const struct entry *e)
+{
+    return is_of_type(e, EVENT_TOPIC_DELETED) && !entry_is_in_state(e, EVENT_UNDONE);
+}
+
+// Whether topics were deleted after this step's entry, and the plan brings all of them back first. The steps
+// before this one are newer, and have been tried.
+static bool follows_its_topics(const struct plan *p, const struct step *s)
+{
+    int32_t deleted = 0, planned = 0;
+    for (const struct entry *e = p->history.entries; e < s->undo.entry; e++)
+        deleted += is_standing_deletion(e);
+    for (const struct step *newer = p->steps; newer < s; newer++)
+        planned += is_standing_deletion(newer->undo.entry) && newer->state != STEP_REFUSED;
+    return planned > 0 && planned >= deleted;
+}
+
+static void try_step(struct admin *a, const struct plan *p, struct step *s)
 {
     const struct event_undo *u = &s->undo;
     struct admin_result result = s->after ? ADMIN_SUCCESS : event_undo_try(a, ADMIN_OPTIONAL, &s->undo);
-    if (result.failed) {
+    if (result.failed && u->lacks_topics && follows_its_topics(p, s)) {
+        s->text = "is undone once its topics are back";
+    } else if (result.failed) {
         s->state = STEP_REFUSED;
         s->text = arena_printf(&a->arena, "refused: %s", admin_reason(a, result));
     } else if (s->after) {
@@ -289,7 +308,7 @@ int history_undo_many(struct admin *a)
     assign_rounds(a, &p);
     for (struct step *s = p.steps; s < p.steps + p.count; s++)
         if (s->state == STEP_PLANNED)
-            try_step(a, s);
+            try_step(a, &p, s);
     size_t wanted = p.count - count_in(&p, STEP_SKIPPED);
     bool asks = !dry_run && wanted > 0 && admin_may_ask(a);
     if (asks || !a->json)
