@@ -214,6 +214,22 @@ static void make_room(struct controller *c, const struct event *events, int32_t 
     }
 }
 
+// A discard takes back all that a drill does. An undo after a later failover must not give a group the
+// offsets that it had in the drill, or the group would skip what only the drill has read.
+static void leave_out_drills(const struct controller *c, struct positions *former,
+                             struct offsets_change *change)
+{
+    int32_t kept = 0;
+    for (int32_t i = 0; i < former->count; i++) {
+        struct mirrored_topic copy;
+        if (!mirrored_topic_of(c->image, former->items[i].topic, &copy) || copy.promotion != PROMOTION_DRILL)
+            former->items[kept++] = former->items[i];
+    }
+    if (kept < former->count)
+        change->forward = change->back = 0;
+    former->count = kept;
+}
+
 static enum kafka_error note_change(struct controller *c, const struct kp_report_history_request *in,
                                     struct record_list *records)
 {
@@ -223,7 +239,8 @@ static enum kafka_error note_change(struct controller *c, const struct kp_report
         former.count == 0 || in->subject.len > POSITION_GROUP_BYTES_MAX ||
         in->principal.len > POSITION_GROUP_BYTES_MAX)
         return KE_INVALID_REQUEST;
-    if (controller__undo_ms(c) == 0)
+    leave_out_drills(c, &former, &change);
+    if (controller__undo_ms(c) == 0 || former.count == 0)
         return KE_NONE;
     int32_t count = 0;
     const struct event *events = events_list(c->image, c->arena, &count), *last = NULL;

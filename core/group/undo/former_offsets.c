@@ -162,6 +162,18 @@ static struct undone_removal *list_undone_removals(struct shard *s, int32_t *fou
     return list;
 }
 
+// A group that had no offset has yet to read all of the removed records.
+static struct position position_or_first(const struct position *former)
+{
+    if (former->exists)
+        return *former;
+    return (struct position){.group = former->group,
+                             .topic = former->topic,
+                             .partition = former->partition,
+                             .exists = true,
+                             .metadata = SLICE_LIT("")};
+}
+
 // A removal that followed the change has kept the mistaken position, or none of a deleted group, and its undo
 // would let the group skip the records. So the former offset also counts in the topic of that undo. This
 // function is for a topic that exists already, and former_offsets_before_removal for one that comes later.
@@ -172,10 +184,10 @@ static void put_back_in_undone_topic(struct group *g, const struct event *change
     bool is_later = r->event->id > change->id;
     if (!topic_partition(r->to, former->partition))
         return;
-    if (!is_later && (!removal_has_later_parts(image, r->event) ||
+    if (!is_later && (!former->exists || !removal_has_later_parts(image, r->event) ||
                       offsets_find(offsets_of(g, topic_name(r->to)), former->partition)))
         return;
-    struct position p = *former;
+    struct position p = position_or_first(former);
     p.offset = rebuilt_offer_position(image, r->event->id, p.partition, is_later ? p.offset : 0);
     p.epoch = -1;
     offset_history_put_back(g, r->to, &p);
@@ -196,11 +208,12 @@ static const char *put_back(struct shard *s, const struct event *e)
     for (int32_t i = 0; i < former.count; i++) {
         const struct position *p = &former.items[i];
         const struct image_topic *t = offsets_undo_topic(s->image, e->id, p->topic);
-        if (!t || (!p->exists && is_back(g, t, p)))
+        if (!t || (!p->exists && !g))
             continue;
         g = group_find_or_add(s, e->subject);
-        offset_history_put_back(g, t, p);
-        for (const struct undone_removal *r = removals; p->exists && r < removals + count; r++)
+        if (p->exists || !is_back(g, t, p))
+            offset_history_put_back(g, t, p);
+        for (const struct undone_removal *r = removals; r < removals + count; r++)
             if (uuid_equal(r->from, topic_id(t)))
                 put_back_in_undone_topic(g, e, p, r);
     }
@@ -259,8 +272,8 @@ void former_offsets_before_removal(struct shard *s, const struct event *removal,
             if (p == former.items || !uuid_equal(p->topic, p[-1].topic))
                 is_of_topic = uuid_equal(topic_last_id(s->image, events, count, p->topic), topic);
             p->group = e->subject;
-            if (p->exists && is_of_topic)
-                positions_add(list, *p);
+            if (is_of_topic)
+                positions_add(list, position_or_first(p));
         }
     }
 }

@@ -166,6 +166,39 @@ def test_a_drill_on_the_old_primary_makes_no_share_group_skip_records(east, west
     assert share_start(east, 'skip-share') == 1
 
 
+def test_a_share_group_that_began_in_a_drill_after_a_switchover_gets_its_backlog(east, west):
+    east.create_topic('unread', [[1]])
+    east.write('unread', b'a', b'b')
+    west.mirror('unread', east, '--groups', 'unread')
+    wait_equal(east, west, 'unread')
+    for site in west, east:
+        site.admin('groups', 'alter', 'unread', '-c', 'share.auto.offset.reset=earliest')
+        site.admin('mirror', 'reverse', 'unread', '--yes')
+    west.admin('mirror', 'drill', 'unread')
+    assert west.admin('consume', 'unread', '--share-group', 'unread', '-n', '2').stdout == 'a\nb\n'
+    west.admin('mirror', 'discard', 'unread')
+    assert share_start(west, 'unread') == 0
+
+
+def test_a_reset_in_a_drill_leaves_no_entry_that_an_undo_could_bring_back(east, west):
+    def changed_groups():
+        return [e['what'].split()[1] for e in json.loads(west.admin('history', '-o', 'json').stdout) if e['type'] == 'offsets_changed']
+
+    east.create_topic('rehearsed', [[1]])
+    east.write('rehearsed', b'a', b'b')
+    west.create_topic('own-records', [[1]])
+    west.write('own-records', b'a', b'b')
+    west.mirror('rehearsed', east)
+    wait_equal(east, west, 'rehearsed')
+    west.admin('mirror', 'drill', 'rehearsed')
+    for name in 'rehearsed', 'own-records':
+        monitoring.commit(west.nodes, name, name, 2)
+        west.admin('groups', 'reset-offsets', name, '--topic', name, '--to-earliest')
+    until('the later entry', lambda: 'own-records' in changed_groups())
+    west.admin('mirror', 'discard', 'rehearsed')
+    assert 'rehearsed' not in changed_groups()
+
+
 def test_a_share_group_forgets_what_it_accepted_in_a_drill_behind_an_open_record(east, west):
     east.create_topic('ahead-acks', [[1]])
     east.write('ahead-acks', b'done', b'open')

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Share groups and streams groups go on where they were after an undo, and after a restore from a backup."""
+import json
 import re
 import subprocess
 import time
@@ -276,6 +277,38 @@ def test_a_group_that_was_reset_or_deleted_before_a_trim_goes_on_at_its_former_o
     for ids in {'together': [[trim, *changes]], 'group first': [changes, [trim]], 'trim first': [[trim], changes]}[order]:
         site.admin('undo', *ids)
     assert [site.committed(group, f'{JOBS}-undone-{trim}') for group in groups] == [2, 2]
+
+
+@pytest.mark.parametrize('order', ['group first', 'trim first'])
+def test_a_group_that_had_no_offset_before_its_reset_skips_no_trimmed_record(cluster, order):
+    site = sites.Site([cluster.single(extra=sites.SINGLE)])
+    site.create_topic(JOBS, [[1], [1]])
+    for partition in '01':
+        site.admin('produce', JOBS, '-p', partition, input='a\nb\nc\n')
+    site.admin('groups', 'reset-offsets', 'slow', '--topic', f'{JOBS}:0', '--to-offset', '1')
+    site.admin('groups', 'reset-offsets', 'slow', '--topic', JOBS, '--to-latest')
+    reset = entry_of(site, 'slow')['id']
+    site.admin('topics', 'trim', JOBS, '--all-partitions', '--before', '2', '--yes')
+    trim = entry_of(site, JOBS)['id']
+    for entry in (reset, trim) if order == 'group first' else (trim, reset):
+        site.admin('undo', entry)
+    rows = json.loads(site.admin('groups', 'describe', 'slow', '-o', 'json').stdout)['partitions']
+    assert [row['committed_offset'] for row in rows if row['topic'] == f'{JOBS}-undone-{trim}'] == [1, 0]
+
+
+def test_the_plan_refuses_a_reset_only_if_it_leaves_the_topic_deleted(cluster):
+    site = sites.Site([cluster.single(extra=sites.SINGLE)])
+    for topic in JOBS, 'other':
+        site.create_topic(topic, [[1]])
+        site.write(topic, b'a', b'b')
+    for place in ('--to-offset', '1'), ('--to-latest',):
+        site.admin('groups', 'reset-offsets', 'slow', '--topic', JOBS, *place)
+    reset = entry_of(site, 'slow')['id']
+    site.admin('topics', 'delete', JOBS, 'other', '--yes')
+    assert site.admin('undo', reset, entry_of(site, 'other')['id'], '--dry-run', check=False).returncode == 1
+    assert 'is undone once its topics are back' in site.admin('undo', '--since', '10m', '--dry-run').stdout
+    site.admin('undo', '--since', '10m')
+    assert site.committed('slow', JOBS) == 1
 
 
 @pytest.mark.parametrize('is_deleted', [False, True])
