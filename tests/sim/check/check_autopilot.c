@@ -10,7 +10,7 @@
 
 #define NAME "autopilot-does-no-harm"
 #define DEAD_AFTER_MS 900000 // the default
-#define CLOCK_SLACK 0.9      // clocks drift, and the reference may see a fencing late
+#define CLOCK_SLACK 0.9      // the reference may see a fencing late
 #define CALM_ROUNDS_MAX 12   // after the faults; each goal needs a few at most
 
 struct rounds {
@@ -40,6 +40,16 @@ static void check_absence(struct rounds *r, const struct image *img)
         sim_fail(r->sim, NAME, "a round starts while %d of %d brokers are away", missed, all);
 }
 
+// The controller measures an absence by its own clock, which a fault may have made run fast.
+static double fastest_clock(const struct plan *p)
+{
+    int64_t ppm = 0;
+    for (const struct plan_event *e = p->events; e < p->events + p->events_count; e++)
+        if (e->kind == PLAN_CLOCK_DRIFT && e->a > ppm)
+            ppm = e->a;
+    return 1 + (double)ppm / 1e6;
+}
+
 static bool is_lost(const struct rounds *r, const struct image *img, const struct image_partition *p,
                     broker_id id, mono_us now)
 {
@@ -47,7 +57,7 @@ static bool is_lost(const struct rounds *r, const struct image *img, const struc
     uint32_t dead_ms = r->sim->plan->dead_after_ms ? r->sim->plan->dead_after_ms : DEAD_AFTER_MS;
     if (b && !b->fenced)
         return !image_broker_dir_online(b, partition_directory_of(p, id));
-    return (double)(now - r->away_since[id]) >= CLOCK_SLACK * 1000 * dead_ms;
+    return (double)(now - r->away_since[id]) * fastest_clock(r->sim->plan) >= CLOCK_SLACK * 1000 * dead_ms;
 }
 
 static void check_move(struct rounds *r, const struct image *img, const struct pending_move *m, mono_us now)
