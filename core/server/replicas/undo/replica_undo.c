@@ -367,6 +367,9 @@ struct taken_log replica_take_log(struct applying *a, const struct delta_partiti
         struct errmsg why = {""};
         uint64_t process = replica_kept_process(m);
         step_begin(a, m->dirs[i].dir);
+        // The new log drops the kept segments. A later trim may need some that no review has linked yet.
+        if (e.type == EVENT_RECORDS_REMOVED)
+            replica_removed_share(m->env, m->dirs[i].dir, &name);
         int err = kept_log_take(m->dirs[i].dir, &name, &args, process, &taken.log, &taken.loss, &why);
         bool is_still_kept =
             err != 0 && replica_manager_dir_is_online(m, i) && kept_log_exists(m->dirs[i].dir, &name);
