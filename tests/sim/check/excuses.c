@@ -113,8 +113,8 @@ const struct excuse_row excuse_table[EXCUSES] = {
     [EXCUSE_KEPT_COPIES_LOST] =
         {
             .name = "kept-copies-lost",
-            .cause = "each replica that held the records was out of sync while they went, or has met a "
-                     "fault of its disk since",
+            .cause = "each replica that held the records was out of sync while they went, has died between "
+                     "deleting and keeping a segment, or has met a fault of its disk since",
             .scope = "that partition of that event",
             .ends = "with that event",
             .row = "Each replica that keeps removed records",

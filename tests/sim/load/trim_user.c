@@ -22,9 +22,11 @@
 #include "core/protocol/gen/produce_response.h"
 #include "core/record/builder.h"
 #include "core/server/replicas/undo/replica_removed.h"
+#include "storage/layout.h"
 #include "tests/sim/check/check.h"
 #include "tests/sim/check/ledger.h"
 #include "tests/sim/check/reference.h"
+#include "tests/sim/cluster/format.h"
 #include "tests/sim/cluster/replica.h"
 #include "tests/sim/load/load_priv.h"
 #include "tests/sim/load/undo_user.h"
@@ -328,6 +330,27 @@ static void see_log_starts(struct trim_user *u)
     u->looked_ms = client_now_ms(u->client);
 }
 
+static void note_unkept_segment(void *lowest_base, const char *name)
+{
+    struct layout_name what = layout_parse(name);
+    log_offset *lowest = lowest_base;
+    if (what.kind == LAYOUT_LOG && what.state == LAYOUT_DELETE && what.offset < *lowest)
+        *lowest = what.offset;
+}
+
+// Whether the node has died after a segment of these ranges had left the log, and before it was kept.
+static bool has_died_before_keeping(const struct sim_node *n, partition_id index,
+                                    const struct removed_ranges *ranges)
+{
+    log_offset lowest = INT64_MAX;
+    for (unsigned i = 0; !n->booted && ranges->count > 0 && i < n->dirs_count; i++) {
+        char dir[64];
+        (void)snprintf(dir, sizeof dir, "%s/%s-%d", format_dir_path(i), PLAN_TRIM_TOPIC_NAME, index);
+        vfs_faulty_peek_names(world_host_disk(n->host), dir, false, note_unkept_segment, &lowest);
+    }
+    return lowest < removed_ranges_end(ranges);
+}
+
 // Segments that left a log before their event are kept only once the broker has heard of it, and a start
 // removes them.
 static void see_restarts(struct trim_user *u)
@@ -340,6 +363,8 @@ static void see_restarts(struct trim_user *u)
         u->nodes[i].life = n->life;
         for (struct followed_event *f = u->followed; f < u->followed + EVENTS_MAX; f++) {
             for (struct followed_partition *p = f->partitions; p < f->partitions + PARTITIONS; p++) {
+                if (f->id != 0 && has_died_before_keeping(n, (partition_id)(p - f->partitions), &p->ranges))
+                    p->witnesses &= ~(1U << n->id);
                 if (f->id == 0 || p->unrecorded_ms == 0 || u->nodes[i].down_ms < p->unrecorded_ms ||
                     now > f->grown_ms + REMOVED_GRACE_MS || !(p->witnesses & 1U << n->id))
                     continue;
