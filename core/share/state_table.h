@@ -19,8 +19,7 @@ struct share_entry {
     time_ms changed;          // when a change last caused a snapshot
     // The start that its last initialization asked for. It is not stored, so it is SHARE_UNSET after a load.
     log_offset initial_start;
-    log_offset
-        copied_start; // the start that a discard goes back to; SHARE_UNSET: none, or outdated by real work
+    log_offset copied_start; // the start that the discard of a drill goes back to; SHARE_UNSET: none
     uint32_t name_bytes;
     uint8_t name[]; // topic id, partition, group
 };
