@@ -14,16 +14,25 @@ static struct {
 
 static void load(void)
 {
-    const struct library_symbol symbols[] = {
-        LIBRARY_SYMBOL(curl, global_init),     LIBRARY_SYMBOL(curl, easy_init),
-        LIBRARY_SYMBOL(curl, easy_setopt),     LIBRARY_SYMBOL(curl, easy_perform),
-        LIBRARY_SYMBOL(curl, easy_getinfo),    LIBRARY_SYMBOL(curl, easy_reset),
-        LIBRARY_SYMBOL(curl, easy_strerror),   LIBRARY_SYMBOL(curl, easy_cleanup),
-        LIBRARY_SYMBOL(curl, multi_init),      LIBRARY_SYMBOL(curl, multi_add_handle),
-        LIBRARY_SYMBOL(curl, multi_perform),   LIBRARY_SYMBOL(curl, multi_poll),
-        LIBRARY_SYMBOL(curl, multi_info_read), LIBRARY_SYMBOL(curl, multi_remove_handle),
-        LIBRARY_SYMBOL(curl, multi_cleanup),   LIBRARY_SYMBOL(curl, slist_append),
-        LIBRARY_SYMBOL(curl, slist_free_all),  {0}};
+    const struct library_symbol symbols[] = {LIBRARY_SYMBOL(curl, global_init),
+                                             LIBRARY_SYMBOL(curl, easy_init),
+                                             LIBRARY_SYMBOL(curl, easy_setopt),
+                                             LIBRARY_SYMBOL(curl, easy_perform),
+                                             LIBRARY_SYMBOL(curl, easy_getinfo),
+                                             LIBRARY_SYMBOL(curl, easy_reset),
+                                             LIBRARY_SYMBOL(curl, easy_strerror),
+                                             LIBRARY_SYMBOL(curl, easy_cleanup),
+                                             LIBRARY_SYMBOL(curl, multi_init),
+                                             LIBRARY_SYMBOL(curl, multi_add_handle),
+                                             LIBRARY_SYMBOL(curl, multi_perform),
+                                             LIBRARY_SYMBOL(curl, multi_poll),
+                                             LIBRARY_SYMBOL(curl, multi_info_read),
+                                             LIBRARY_SYMBOL(curl, multi_remove_handle),
+                                             LIBRARY_SYMBOL(curl, multi_cleanup),
+                                             LIBRARY_SYMBOL(curl, slist_append),
+                                             LIBRARY_SYMBOL(curl, slist_free_all),
+                                             LIBRARY_SYMBOL(curl, version_info),
+                                             {0}};
     loading.err = library_load("libcurl.so.4", "libcurl4", symbols, &loading.why);
     if (loading.err == 0 && curl.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
         loading.err = err_set(&loading.why, ERR_UNSUPPORTED, "libcurl failed to initialize");

@@ -26,6 +26,7 @@ struct curl_library {
     LIBRARY_FUNCTION(curl, multi_cleanup);
     LIBRARY_FUNCTION(curl, slist_append);
     LIBRARY_FUNCTION(curl, slist_free_all);
+    LIBRARY_FUNCTION(curl, version_info);
 };
 
 extern struct curl_library curl; // usable once curl_library_load has succeeded

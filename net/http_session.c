@@ -147,6 +147,8 @@ static size_t receive_cb(char *piece, size_t size, size_t count, void *data)
     size_t len = size * count;
     if (r->status == 0)
         (void)curl.easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, &r->status);
+    if (t->request->authorities)
+        http_authorities_keep(t->request->authorities, t->easy);
     note_progress(t, len);
     if (r->status / 100 != 2) {
         strbuf_add(r->text, piece, len);
@@ -227,6 +229,8 @@ static void set_options(struct transfer *t, struct curl_slist *headers)
                *system_file) { // libcurl knows only the path of the system that it was built on
         (void)curl.easy_setopt(easy, CURLOPT_CAINFO, system_file);
     }
+    if (r->authorities)
+        http_authorities_use(r->authorities, easy);
     if (r->method[0] != 'P')
         return;
     (void)curl.easy_setopt(easy, CURLOPT_UPLOAD, 1L);

@@ -6,6 +6,7 @@
 #include "core/base/err.h"
 #include "core/base/strbuf.h"
 #include "core/base/types.h"
+#include "net/http_authorities.h"
 
 #define HTTP_HEADERS_MAX 12
 #define HTTP_HEADER_BYTES 128 // of a response header's value that is kept
@@ -30,6 +31,7 @@ struct http_request {
     bool direct;         // ignores the proxy variables, as a request to loopback always does
     uint32_t stall_ms;   // fails a request that neither ends nor moves 64 KiB within this time
     struct http_cancel cancel;
+    struct http_authorities *authorities; // NULL: each connection loads them
 };
 
 struct http_response {

@@ -2,8 +2,8 @@
 library_lib = static_library('library', files('library.c'), include_directories: root_inc, implicit_include_directories: false)
 library_dep = declare_dependency(link_with: library_lib, dependencies: base_dep)
 # libcurl is loaded at run time, so only its headers are used here.
-http_client_deps = [library_dep, threads_dep]
-http_client_lib = static_library('http_client', files('curl_library.c', 'http_client.c', 'http_session.c'),
+http_client_deps = [library_dep, ssl_dep, crypto_dep, threads_dep]
+http_client_lib = static_library('http_client', files('curl_library.c', 'http_authorities.c', 'http_client.c', 'http_session.c'),
   include_directories: root_inc, implicit_include_directories: false,
   dependencies: http_client_deps + [dependency('libcurl').partial_dependency(compile_args: true)])
 http_client_dep = declare_dependency(link_with: http_client_lib, dependencies: http_client_deps)

@@ -250,6 +250,7 @@ static int exchange(const struct s3_request *r, const struct credentials *creden
                                    .read_body = read_body,
                                    .bytes_per_second = r->call->bytes_per_second,
                                    .ca_file = s3->config.ca_file,
+                                   .authorities = s3->authorities,
                                    .stall_ms = s3->config.timeout_ms,
                                    .cancel = {is_canceled, r}};
     struct arena arena;

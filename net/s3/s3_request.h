@@ -6,7 +6,7 @@
 #include "net/s3/credentials.h"
 #include "storage/tier/store_impl.h"
 
-#define S3_IDLE_SESSIONS_MAX 256 // each keeps a connection open; a restore uses as many at once
+#define S3_IDLE_SESSIONS_MAX 512 // each keeps a connection open; a restore uses as many at once
 
 struct s3_store {
     struct object_store store;
@@ -19,7 +19,8 @@ struct s3_store {
     const char *description;    // see s3_store_description
     const char *ignored;        // see s3_store_ignored
     struct credentials_cache *credentials;
-    atomic_bool encrypts;         // the last put was encrypted as configured
+    struct http_authorities *authorities; // NULL unless they are shared
+    atomic_bool encrypts;                 // the last put was encrypted as configured
     _Atomic int64_t clock_offset; // seconds by which the store's clock is ahead, once a refusal has shown it
     struct mutex sessions_lock;   // guards the next two
     struct http_session *idle[S3_IDLE_SESSIONS_MAX];

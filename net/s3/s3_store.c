@@ -8,6 +8,7 @@
 
 #include "core/base/base64.h"
 #include "core/base/lock_rank.h"
+#include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/config/check.h"
 #include "net/s3/aws_settings.h"
@@ -294,6 +295,7 @@ static void close_store(struct object_store *s)
         http_session_close(s3->idle[i]);
     mutex_fini(&s3->sessions_lock);
     credentials_cache_free(s3->credentials);
+    http_authorities_free(s3->authorities);
     arena_fini(&s3->arena);
     mem_free(s3);
 }
@@ -342,6 +344,12 @@ struct object_store *s3_store_open(const struct store_config *config, struct are
         &s3->store, &s3_ops,
         arena_printf(&s3->arena, "s3://%s%s%s", c->bucket, c->prefix ? "/" : "", c->prefix ? c->prefix : ""));
     return &s3->store;
+}
+
+void s3_store_share_authorities(struct object_store *store)
+{
+    MUST(store->ops == &s3_ops);
+    from_store(store)->authorities = http_authorities_new();
 }
 
 const char *s3_store_description(const struct object_store *store)

@@ -8,6 +8,9 @@
 
 // Sends nothing and loads no library. Takes over `arena`, which holds the texts of `config`.
 struct object_store *s3_store_open(const struct store_config *config, struct arena *arena);
+// For a command that opens many connections: the certificate authorities are loaded only once, so a later
+// change of their file goes unnoticed. Call it once, before the first request.
+void s3_store_share_authorities(struct object_store *store);
 
 // "http://minio:9000, region us-east-1, credentials from the environment"; NULL for another kind of store.
 const char *s3_store_description(const struct object_store *store);

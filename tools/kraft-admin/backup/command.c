@@ -104,8 +104,10 @@ int backup_open_location(struct admin *a, struct object_store **out)
     config_values_fini(&values);
     if (err == 0 && s3_store_ignored(*out))
         (void)admin_refused(a, "warning: %s", s3_store_ignored(*out));
-    if (err == 0 && is_s3)
+    if (err == 0 && is_s3) {
+        s3_store_share_authorities(*out);
         *out = patient_store_open(*out, a->timeout_ms);
+    }
     return err == 0 ? ADMIN_OK : admin_usage(a, "%s", a->err.text);
 }
 
