@@ -1,8 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """What kraft-admin backup restore checks before it begins, tiered topics, and its reading ahead."""
 import json
+import os
+import ssl
+import subprocess
 import time
 
+import certificates
 import hosts
 import kraft
 import pytest
@@ -10,6 +14,7 @@ import replicated
 import sites
 import wire
 from backups import Backup, filled, in_bucket, records, trim
+from s3_mock import S3Mock
 
 MIB = 1 << 20
 TIERED = {'remote.storage.enable': 'true', 'retention.ms': 10**12}
@@ -315,3 +320,62 @@ def test_small_files_are_read_at_once_across_partitions_and_topics(cluster, s3, 
         assert restore.wait(60) == 0
     assert {topic: sorted(site.values(topic)) for topic in topics} == wanted
     assert sum(method == 'GET' and '.log' in url for method, url, _ in s3.requests) == 24
+
+
+def test_the_lists_of_files_and_then_512_files_are_read_at_once_with_the_usual_descriptors(cluster, s3, tmp_path):
+    site = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+    backup = Backup(site, *in_bucket(s3, tmp_path))
+    site.create_topic('many', [[1]] * 40)
+    for run in range(13):
+        site.admin('produce', 'many', '-f', 'json', input=''.join(f'{{"key": "{key}", "value": "{run}"}}\n' for key in range(500)))
+        backup.run('create')
+    site.admin('topics', 'delete', 'many')
+    lists, files = s3.hold(method='GET', pattern='_lists/'), s3.hold(method='GET', pattern=r'\.log')
+    command = [kraft.tool('kraft-admin'), *backup.command('restore', '--at', 'newest'), '-b', site.bootstrap]
+    with subprocess.Popen(['prlimit', '--nofile=1024:', *command]) as restore:
+        try:
+            sites.until('requests for several lists', lambda: lists.hits > 1)
+            lists.release()
+            sites.until('requests for 512 of the 520 files', lambda: files.hits == 512)
+        finally:
+            s3.heal()
+        assert restore.wait(60) == 0
+    assert len(records(site, 'many')) == 13 * 500
+
+
+def server_context(authority):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(authority.issue('s3').pem)
+    return context
+
+
+def test_the_connections_of_a_restore_share_their_authorities_and_each_verifies_the_server(cluster, tmp_path):
+    site = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+    authority, stranger = certificates.Authority(tmp_path), certificates.Authority(tmp_path)
+    trusted = tmp_path / 'trusted.pem'
+    certificates.install(trusted, authority.cert)
+    with S3Mock(tls=server_context(authority)) as s3:
+        backup = Backup(site, *in_bucket(s3, tmp_path))
+        with open(backup.options[-1], 'a') as settings:
+            settings.write(f'kraft.store.ca.file={trusted}\n')
+        site.create_topic('orders', [[1]] * 4)
+        for index in range(4):
+            site.write('orders', b'a', partition=index)
+        backup.run('create')
+        s3.delay = 0.1  # so that each file needs a connection of its own
+
+        def after_the_first_response(action):
+            """The response to the second request closes its connection, so that the restore must open others."""
+            def answer(handler):
+                action()
+                status, body, headers = s3.answer(handler)
+                return status, body, headers | {'Connection': 'close'}
+            s3.intercept(answer, method='GET', pattern=r'_snapshots/\d', times=1)
+
+        after_the_first_response(trusted.unlink)
+        assert site.values(backup.restore_at('orders')) == ['a'] * 4
+
+        certificates.install(trusted, authority.cert)
+        after_the_first_response(lambda: setattr(s3, 'tls', server_context(stranger)))
+        backup.run('restore', 'orders', '--at', 'newest', '--as', 'other', status=1, env=os.environ | {'SSL_CERT_FILE': str(stranger.cert)})
+        assert 'certificate' in backup.said and 'nothing was restored' in backup.said

@@ -3,6 +3,7 @@
 #include "tools/kraft-admin/backup/file_list.h"
 
 #include <inttypes.h>
+#include <pthread.h>
 
 #include "core/base/mem.h"
 #include "core/metadata/private_state.h"
@@ -67,40 +68,93 @@ static void keep(struct file_list_reader *r, const char *name, json_t *topics, s
     r->kept_bytes += bytes;
 }
 
-static int fetch(struct file_list_reader *r, const char *name, struct errmsg *why)
+// One list of a topic. While its get is running, it belongs to that thread.
+struct wanted_list {
+    struct object_store *store;
+    const char *name;
+    json_t *topics; // NULL until the list is read
+    struct strbuf frame;
+    pthread_t thread;
+    bool has_thread;
+    int err;
+    struct errmsg why;
+};
+
+static void *get(void *data)
 {
-    struct location_key key = file_list_key(name);
-    struct strbuf frame = {0}, text = {0};
+    struct wanted_list *w = data;
+    w->err =
+        store_get(w->store, file_list_key(w->name).text, LOCATION_JSON_BYTES_MAX, &w->frame, NULL, &w->why);
+    return NULL;
+}
+
+// Gets the lists that the reader has not kept, all at once: each takes a round trip, and nothing else can
+// begin before the last has arrived.
+static void get_all(const struct file_list_reader *r, struct wanted_list *lists, size_t count)
+{
+    for (struct wanted_list *w = lists; w < lists + count; w++) {
+        w->topics = json_incref(json_object_get(r->kept, w->name));
+        w->has_thread = !w->topics && pthread_create(&w->thread, NULL, get, w) == 0;
+        if (!w->topics && !w->has_thread)
+            (void)get(w);
+    }
+    for (struct wanted_list *w = lists; w < lists + count; w++)
+        if (w->has_thread)
+            (void)pthread_join(w->thread, NULL);
+}
+
+static int decode(struct file_list_reader *r, struct wanted_list *w, struct errmsg *why)
+{
+    struct strbuf text = {0};
     json_t *list = NULL;
-    int err = store_get(r->store, key.text, LOCATION_JSON_BYTES_MAX, &frame, NULL, why);
-    err = err != 0 ? err : location_decompress(strbuf_slice(&frame), LOCATION_JSON_BYTES_MAX, &text);
+    int err = w->err == 0 ? 0 : err_set(why, w->err, "%s", w->why.text);
+    err = err != 0 ? err : location_decompress(strbuf_slice(&w->frame), LOCATION_JSON_BYTES_MAX, &text);
     err = err != 0 ? err : location_unseal(strbuf_slice(&text), &list, why);
-    if (err == 0)
-        keep(r, name, json_object_get(list, "topics"), text.len);
-    else if (location_is_damage(err))
-        (void)err_set(why, err, "its list of files %s/%s is %s", store_location(r->store), key.text,
-                      err == ERR_NOTFOUND ? "missing" : "damaged");
+    if (err == 0) {
+        w->topics = json_incref(json_object_get(list, "topics"));
+        keep(r, w->name, w->topics, text.len);
+    } else if (location_is_damage(err)) {
+        (void)err_set(why, err, "its list of files %s/%s is %s", store_location(r->store),
+                      file_list_key(w->name).text, err == ERR_NOTFOUND ? "missing" : "damaged");
+    }
     json_decref(list);
-    strbuf_fini(&frame);
     strbuf_fini(&text);
     return err;
+}
+
+static bool are_valid_names(const json_t *names)
+{
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        if (i >= LISTS_MAX || !name || !file_list_is_key(file_list_key(name).text))
+            return false;
+    }
+    return true;
 }
 
 int file_list_read(struct file_list_reader *r, const json_t *names, const char *topic, json_t *out,
                    struct errmsg *why)
 {
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        const char *name = json_string_value(json_array_get(names, i));
-        if (i >= LISTS_MAX || !name || !file_list_is_key(file_list_key(name).text))
-            return err_set(why, ERR_CORRUPT, "its manifest is not valid");
-        int err = json_object_get(r->kept, name) ? 0 : fetch(r, name, why);
-        if (err != 0)
-            return err;
-        if (json_array_append(out, json_object_get(json_object_get(r->kept, name), topic)) != 0)
-            return err_set(why, ERR_CORRUPT, "its list of files %s lacks the topic",
-                           file_list_key(name).text);
+    if (!are_valid_names(names))
+        return err_set(why, ERR_CORRUPT, "its manifest is not valid");
+    size_t count = json_array_size(names);
+    struct wanted_list *lists = mem_calloc(count + 1, sizeof *lists);
+    for (size_t i = 0; i < count; i++)
+        lists[i] =
+            (struct wanted_list){.store = r->store, .name = json_string_value(json_array_get(names, i))};
+    get_all(r, lists, count);
+    int err = 0;
+    for (struct wanted_list *w = lists; w < lists + count; w++) {
+        if (err == 0 && !w->topics)
+            err = decode(r, w, why);
+        if (err == 0 && json_array_append(out, json_object_get(w->topics, topic)) != 0)
+            err = err_set(why, ERR_CORRUPT, "its list of files %s lacks the topic",
+                          file_list_key(w->name).text);
+        json_decref(w->topics);
+        strbuf_fini(&w->frame);
     }
-    return 0;
+    mem_free(lists);
+    return err;
 }
 
 static struct slice lines_of(const json_t *lists, size_t list, partition_id index)

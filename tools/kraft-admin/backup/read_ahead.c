@@ -12,7 +12,7 @@
 
 #define BYTES_MAX (TRANSFERS * TRANSFER_BYTES) // unless one file is larger
 #define FILES_MAX 2048                         // being got, or waiting for their turn
-#define GETS_MAX 256                           // at 100 ms each, half the rate that S3 grants a prefix
+#define GETS_MAX 512                           // at 100 ms each, just below the rate that S3 grants a prefix
 #define DESCRIPTORS_PER_GET 4                  // its connection, libcurl's own, and one left to the brokers
 
 struct place {
@@ -129,16 +129,26 @@ static void *run(void *data)
 
 // ---- the caller
 
+// Returns for how many gets they suffice. The usual soft limit of 1,024 would allow only half of GETS_MAX.
+static size_t claim_descriptors(void)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
+        return GETS_MAX;
+    struct rlimit raised = {limit.rlim_max, limit.rlim_max};
+    if (setrlimit(RLIMIT_NOFILE, &raised) == 0)
+        limit = raised;
+    size_t gets = limit.rlim_cur / DESCRIPTORS_PER_GET + 1;
+    return gets < GETS_MAX ? gets : GETS_MAX;
+}
+
 struct read_ahead *read_ahead_open(struct object_store *store, struct series *const *order, size_t count)
 {
     struct read_ahead *r = mem_zalloc(sizeof *r);
-    struct rlimit descriptors;
     r->store = store;
     r->order = order;
     r->order_count = count;
-    r->gets_max = GETS_MAX;
-    if (getrlimit(RLIMIT_NOFILE, &descriptors) == 0 && descriptors.rlim_cur / DESCRIPTORS_PER_GET < GETS_MAX)
-        r->gets_max = descriptors.rlim_cur / DESCRIPTORS_PER_GET + 1;
+    r->gets_max = claim_descriptors();
     (void)pthread_mutex_init(&r->lock, NULL);
     (void)pthread_cond_init(&r->changed, NULL);
     r->has_thread = pthread_create(&r->thread, NULL, run, r) == 0;
