@@ -2,6 +2,7 @@
 // Takes OpenSSL's certificate store from one connection of libcurl, and gives it to the later ones.
 #include "net/http_authorities.h"
 
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -52,11 +53,22 @@ static bool may_have_tls_proxy(void)
     return false;
 }
 
+static struct {
+    pthread_once_t once;
+    bool is_possible;
+} sharing = {.once = PTHREAD_ONCE_INIT};
+
+static void decide_on_sharing(void)
+{
+    sharing.is_possible = has_our_openssl() && !may_have_tls_proxy();
+}
+
 void http_authorities_keep(struct http_authorities *a, void *easy)
 {
     const struct curl_tlssessioninfo *tls = NULL;
-    if (a->store || curl.easy_getinfo(easy, CURLINFO_TLS_SSL_PTR, &tls) != CURLE_OK || !tls ||
-        !tls->internals || !has_our_openssl() || may_have_tls_proxy())
+    (void)pthread_once(&sharing.once, decide_on_sharing);
+    if (a->store || !sharing.is_possible || curl.easy_getinfo(easy, CURLINFO_TLS_SSL_PTR, &tls) != CURLE_OK ||
+        !tls || !tls->internals)
         return;
     X509_STORE *store = SSL_CTX_get_cert_store(SSL_get_SSL_CTX(tls->internals)), *none = NULL;
     if (X509_STORE_up_ref(store) && !atomic_compare_exchange_strong(&a->store, &none, store))
@@ -70,6 +82,7 @@ static CURLcode use_store_cb(CURL *easy, void *context, void *store)
     return SSL_CTX_set1_verify_cert_store(context, store) ? CURLE_OK : CURLE_OUT_OF_MEMORY;
 }
 
+// libcurl reuses a connection only for the same files of authorities, so the first one is not used again.
 void http_authorities_use(struct http_authorities *a, void *easy)
 {
     X509_STORE *store = a->store;

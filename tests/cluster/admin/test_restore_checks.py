@@ -2,6 +2,7 @@
 """What kraft-admin backup restore checks before it begins, tiered topics, and its reading ahead."""
 import json
 import os
+import resource
 import ssl
 import subprocess
 import time
@@ -322,6 +323,7 @@ def test_small_files_are_read_at_once_across_partitions_and_topics(cluster, s3, 
     assert sum(method == 'GET' and '.log' in url for method, url, _ in s3.requests) == 24
 
 
+@pytest.mark.skipif(resource.getrlimit(resource.RLIMIT_NOFILE)[1] < 2048, reason='needs a hard limit of 2,048 descriptors')
 def test_the_lists_of_files_and_then_512_files_are_read_at_once_with_the_usual_descriptors(cluster, s3, tmp_path):
     site = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
     backup = Backup(site, *in_bucket(s3, tmp_path))
