@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/controller/moves/drain.h"
+#include "core/controller/undo/kept_topic.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/reference.h"
 
@@ -40,19 +41,54 @@ static int check_throttles(const struct image_config *c, void *sim)
     return 0;
 }
 
+// The image in which a topic first appeared. The newest one must have the topic.
+static const struct image *image_at_creation(const struct sim_reference *reference, struct uuid topic)
+{
+    size_t i = 0;
+    while (!image_topic(sim_reference_batch(reference, i)->after, topic))
+        i++;
+    return sim_reference_batch(reference, i)->after;
+}
+
+// A deleted topic does not hinder a drain, so its undo may find fewer open brokers than it has replicas. The
+// undo then leaves a replica on a drained broker, and says so.
+static bool was_left_by_undo(const struct sim_reference *reference, const struct image_walk *w, broker_id id)
+{
+    const struct image *then = image_at_creation(reference, topic_id(w->topic));
+    const struct image_partition *p = image_partition(then, topic_id(w->topic), w->index);
+    struct topic_origin origin;
+    if (!p || !topic_origin_find(then, topic_id(w->topic), &origin) || !drain__marked(then, id) ||
+        !broker_list_has(PARTITION_LIST(p, replicas), id) || broker_list_has(PARTITION_LIST(p, removing), id))
+        return false;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(then, b)) != NULL;)
+        if (!drain__why_closed(then, b->id) && !broker_list_has(PARTITION_LIST(p, replicas), b->id))
+            return false;
+    return true;
+}
+
+static void check_drained(struct move_plans *m, broker_id id)
+{
+    const struct sim_reference *reference = sim_checks_reference(m->sim->checks);
+    struct image_walk w = {0};
+    while (image_walk_next(sim_reference_image(reference), IMAGE_SET_REPLICA, id, &w))
+        if (!was_left_by_undo(reference, &w, id))
+            sim_fail(m->sim, NAME, "broker %d was drained and still holds replicas", id);
+}
+
 static void at_end(void *state)
 {
     struct move_plans *m = state;
     const struct image *img = sim_reference_image(sim_checks_reference(m->sim->checks));
     (void)image_config_each(img, check_throttles, m->sim);
     for (const struct image_broker *b = image_broker_next(img, NULL); b; b = image_broker_next(img, b))
-        if (!m->overruled && drain__marked(img, b->id) && image_set_count(img, IMAGE_SET_REPLICA, b->id) > 0)
-            sim_fail(m->sim, NAME, "broker %d was drained and still holds replicas", b->id);
+        if (!m->overruled && drain__marked(img, b->id))
+            check_drained(m, b->id);
 }
 
 const struct sim_checker check_move_plans = {
     .name = NAME,
-    .what = "in the end a drained broker is empty, and no throttle outlives its plan",
+    .what = "in the end a drained broker is empty unless an undo had no other broker, and no throttle "
+            "outlives its plan",
     .make = make,
     .note = note,
     .at_end = at_end,
