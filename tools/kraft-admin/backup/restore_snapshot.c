@@ -159,6 +159,42 @@ static int refuse_incomplete(const struct plan *p)
                          other.text, snapshot_label(&p->snapshot.name).text);
 }
 
+// False also if the snapshot cannot be read, or does not name its cluster.
+static bool is_of_other_cluster(const struct plan *p, const struct snapshot_name *name)
+{
+    struct snapshot s;
+    const char *cluster =
+        snapshot_open(&s, p->r->store, name, &p->r->a->err) == 0 ? field_text(s.head, "cluster_id") : "";
+    bool is_other = cluster[0] && strcmp(cluster, field_text(p->snapshot.head, "cluster_id")) != 0;
+    snapshot_close(&s);
+    return is_other;
+}
+
+// If the schedule still runs when a lost cluster is replaced, the newest snapshot is of the nearly empty new
+// cluster, and its restore succeeds. So a cluster that gets its own snapshot back is told of its
+// predecessor's. Each snapshot costs a round trip, so the others are read only if the oldest is of another
+// cluster.
+static void warn_of_predecessor(const struct plan *p)
+{
+    struct admin *a = p->r->a;
+    const char *target = a->client->cluster_id;
+    struct snapshot_list list = {0};
+    if (!target || strcmp(target, field_text(p->snapshot.head, "cluster_id")) != 0)
+        return;
+    if (snapshot_list(p->r->store, &list, &a->err) == 0 && list.count > 1 &&
+        is_of_other_cluster(p, &list.names[list.count - 1])) {
+        size_t i = 0;
+        while (i + 1 < list.count && !is_of_other_cluster(p, &list.names[i]))
+            i++;
+        (void)admin_refused(
+            a,
+            "warning: the snapshot %s was taken of the cluster that it is restored into. If you "
+            "want the last snapshot of the location's other cluster, use --at %s",
+            snapshot_label(&p->snapshot.name).text, snapshot_label(&list.names[i]).text);
+    }
+    mem_free(list.names);
+}
+
 // A location that is still being copied may have a snapshot before its files.
 static void advise_on_gaps(const struct plan *p)
 {
@@ -244,6 +280,8 @@ static int restore_read(struct plan *p)
     struct admin *a = p->r->a;
     bool is_dry = args_flag(&a->args, "dry-run");
     repeat_notes(p->r, &p->snapshot, p->names, p->is_whole);
+    if (p->is_whole && p->r->gaps != RESTORE_GAPS_ACCEPTED) // an exact time is a deliberate choice
+        warn_of_predecessor(p);
     int status = p->is_whole ? refuse_incomplete(p) : ADMIN_OK;
     status = status != ADMIN_OK ? status : check(p);
     if (status != ADMIN_OK && !is_dry)
