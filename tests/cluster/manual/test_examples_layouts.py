@@ -61,7 +61,7 @@ def test_changing_roles(site, static):
         node.write_config()
         node.start(wait=False)
         site.nodes = [each for each in site.cluster.nodes if 'broker' in each.roles]
-        if 'quorum add' not in after:
+        if 'quorum add' not in after and '--brokers' not in after:
             disaster.wait_brokers(site)
         run(page, after)
         check(site, 3 if 'controller' in roles else 2)

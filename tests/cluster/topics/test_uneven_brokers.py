@@ -181,3 +181,10 @@ def test_the_controller_decides_what_a_brokers_file_leaves_unset_for_an_automati
 def test_the_example_files_of_separate_nodes_give_three_replicas(role):
     lines = Path(kraft.TOP, f'deploy/config/{role}.properties').read_text().splitlines()
     assert {'default.replication.factor=3', 'min.insync.replicas=2'} <= set(lines)
+
+
+@pytest.mark.parametrize('role', ['broker', 'controller', 'combined'])
+def test_an_example_file_knows_the_listeners_of_both_roles(role):
+    """So the three keys that the guide names are enough to change the node's roles."""
+    text = Path(kraft.TOP, f'deploy/config/{role}.properties').read_text()
+    assert 'PLAINTEXT:PLAINTEXT' in text and 'CONTROLLER:PLAINTEXT' in text
