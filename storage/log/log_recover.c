@@ -91,9 +91,9 @@ static void bound_by_listed_end(const struct recovery *r, const struct segment *
     if (!line || line->end > r->durable || line->end <= damage->from || line->size <= damage->pos ||
         line->size > damage->end || (damage->to >= 0 && damage->to < line->end))
         return;
-    damage->end = line->size;
-    damage->to = line->end;
-    segment_reader_resume(w, damage->end, damage->to);
+    if (line->size < w->foreign_to) // another file's batch may lie there, with the expected offset
+        return;
+    segment_reader_shorten_damage(w, line->size, line->end);
 }
 
 // Whether what lies behind the damaged range belongs to the log. It does not if the damage may be a write

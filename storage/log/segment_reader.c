@@ -110,6 +110,17 @@ void segment_reader_resume(struct segment_reader *r, uint64_t pos, log_offset ne
     r->anchored = true;
 }
 
+// The rest of the range may be another file's block, which the reader would now enter in the middle. A search
+// from there would trust the block as if a good batch lay in front. So only a batch with the very offset
+// `next` can go on at `pos`, and any search begins where the last one ended.
+void segment_reader_shorten_damage(struct segment_reader *r, uint64_t pos, log_offset next)
+{
+    r->searched_to = r->damage.end;
+    r->damage.end = pos;
+    r->damage.to = next;
+    segment_reader_resume(r, pos, next);
+}
+
 // Extent 0 begins at the start of the file, and extent k at entry k - 1.
 static uint64_t extent_start(const struct segment_reader *r, unsigned k)
 {
@@ -400,8 +411,11 @@ int segment_reader_next(struct segment_reader *r, struct slice *batch)
         struct verdict v;
         enum segment_flaw flaw =
             segment_search__is_suspect_block(r, limit_of(r)) ? FLAW_BYTES : check_extent(r, &v);
+        if (flaw == FLAW_NONE && r->scan.pos < r->searched_to && v.first != r->next)
+            flaw = FLAW_MISPLACED;
         if (flaw != FLAW_NONE)
             return pass_damage(r, flaw);
+        r->searched_to = 0;
     }
     if ((r->buffered ? batch_scan_whole : batch_scan_checked)(&r->scan, &batch->data, &batch->len) != 0)
         return pass_damage(r, FLAW_BYTES);

@@ -51,12 +51,13 @@ struct segment_reader {
 
     struct batch_scan scan;
     log_offset base, epoch_limit;
-    bool may_end_early;  // bytes behind the batch that reaches `end` may be no part of the segment
-    bool anchored;       // `next` is exact; after a seek it is only a lower bound
-    uint64_t good_to;    // end of the verified extent
-    uint64_t foreign_to; // the batches from the scan's position up to here may be another file's; 0 none
-    bool buffered;       // all of that is in the scan's buffer
-    unsigned entry;      // the first of `entries` behind the scan's position
+    bool may_end_early;   // bytes behind the batch that reaches `end` may be no part of the segment
+    bool anchored;        // `next` is exact; after a seek it is only a lower bound
+    uint64_t good_to;     // end of the verified extent
+    uint64_t foreign_to;  // the batches from the scan's position up to here may be another file's; 0 none
+    bool buffered;        // all of that is in the scan's buffer
+    uint64_t searched_to; // the former end of a shortened damaged range, until a good batch follows; 0 none
+    unsigned entry;       // the first of `entries` behind the scan's position
     unsigned entries_count, damaged_ranges_count, damaged_ranges_passed;
     struct offset_entry *entries;
     struct damaged_range *damaged_ranges;
@@ -82,6 +83,8 @@ void segment_reader_seek_byte(struct segment_reader *r, uint64_t pos);
 void segment_reader_approach(struct segment_reader *r, log_offset offset);
 // Goes on at a position that is known to be where offset `next` begins.
 void segment_reader_resume(struct segment_reader *r, uint64_t pos, log_offset next);
+// After ERR_CORRUPT: ends `damage` at an earlier position, at which offset `next` is known to have begun.
+void segment_reader_shorten_damage(struct segment_reader *r, uint64_t pos, log_offset next);
 
 // The next batch, valid until the next call. An extent is read twice before it counts as bad. Blocks.
 //   ERR_NOTFOUND  the end of the segment; if `next` is below `end`, offsets are missing there

@@ -143,6 +143,7 @@ struct batch_run segment_search__resume(struct segment_reader *r, uint64_t bad, 
     struct batch_run best = {0};
     uint64_t pos = bad < r->unindexed_from ? r->unindexed_from : first_candidate(r, bad, from, limit);
     pos = pos < r->foreign_to ? r->foreign_to : pos;
+    pos = pos < r->searched_to ? r->searched_to : pos;
     unsigned misses = 0;
     for (uint64_t stop = limit; pos < stop;) {
         r->scan.pos = pos;
