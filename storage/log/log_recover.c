@@ -91,7 +91,9 @@ static void bound_by_listed_end(const struct recovery *r, const struct segment *
     if (!line || line->end > r->durable || line->end <= damage->from || line->size <= damage->pos ||
         line->size > damage->end || (damage->to >= 0 && damage->to < line->end))
         return;
-    if (line->size < w->foreign_to) // another file's batch may lie there, with the expected offset
+    // A range that ends among the synced records needs no other bound. With one, reading might go on inside
+    // the block of another log that has the same offsets and sizes.
+    if (damage->to >= 0 && damage->to <= r->durable && damage->end < s->size)
         return;
     segment_reader_shorten_damage(w, line->size, line->end);
 }

@@ -111,11 +111,13 @@ void segment_reader_resume(struct segment_reader *r, uint64_t pos, log_offset ne
 }
 
 // The rest of the range may be another file's block, which the reader would now enter in the middle. A search
-// from there would trust the block as if a good batch lay in front. So only a batch with the very offset
-// `next` can go on at `pos`, and any search begins where the last one ended.
+// from there would trust the block as if a good batch lay in front. So the reader goes on at `pos` only with
+// a batch that has the very offset `next` and was not suspect, and any search begins where the last one
+// ended.
 void segment_reader_shorten_damage(struct segment_reader *r, uint64_t pos, log_offset next)
 {
     r->searched_to = r->damage.end;
+    r->only_base = pos < r->foreign_to ? -1 : next;
     r->damage.end = pos;
     r->damage.to = next;
     segment_reader_resume(r, pos, next);
@@ -411,7 +413,7 @@ int segment_reader_next(struct segment_reader *r, struct slice *batch)
         struct verdict v;
         enum segment_flaw flaw =
             segment_search__is_suspect_block(r, limit_of(r)) ? FLAW_BYTES : check_extent(r, &v);
-        if (flaw == FLAW_NONE && r->scan.pos < r->searched_to && v.first != r->next)
+        if (flaw == FLAW_NONE && r->scan.pos < r->searched_to && v.first != r->only_base)
             flaw = FLAW_MISPLACED;
         if (flaw != FLAW_NONE)
             return pass_damage(r, flaw);

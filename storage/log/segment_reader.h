@@ -57,6 +57,7 @@ struct segment_reader {
     uint64_t foreign_to;  // the batches from the scan's position up to here may be another file's; 0 none
     bool buffered;        // all of that is in the scan's buffer
     uint64_t searched_to; // the former end of a shortened damaged range, until a good batch follows; 0 none
+    log_offset only_base; // of the only batch that counts as good below `searched_to`; -1 none
     unsigned entry;       // the first of `entries` behind the scan's position
     unsigned entries_count, damaged_ranges_count, damaged_ranges_passed;
     struct offset_entry *entries;

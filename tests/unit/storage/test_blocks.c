@@ -250,33 +250,57 @@ static void a_foreign_only_block_of_a_stopped_log_is_damage_from_its_start(void 
     }
 }
 
-// `checksums` has the size of the last sync point, which lies inside the block.
+// `checksums` lists the first batches, and the others are only flushed.
+static void grow_past_a_sync_point(struct replica *r, int listed, int total)
+{
+    struct batch_spec spec = {.value_bytes = VALUE_BYTES, .fill = 't'};
+    *r = (struct replica){0};
+    store_init(&r->store, 1);
+    owner_init(&r->locks, store_create(&r->store, "t"));
+    append(r, r->locks.log, listed, spec);
+    go_down(r, STOPPED);
+    come_up(r, STOPPED);
+    append(r, r->locks.log, total - listed, spec);
+    r->source.data = store_read_all(r->locks.log, 0, &r->source.len);
+    r->batch_bytes = batch_size(r->source.data);
+    stop(r, AFTER_FLUSH);
+}
+
+// The sync point lies inside the first or the second block.
 static void recovery_does_not_go_on_inside_a_foreign_block(void **state)
 {
-    for (int shape = 0; shape < 8; shape++) {
-        struct batch_spec spec = {.value_bytes = VALUE_BYTES, .fill = 't'};
-        struct replica r = {0};
+    for (int shape = 0; shape < 16; shape++) {
+        struct replica r;
         uint8_t block[BLOCK];
-        store_init(&r.store, 1);
-        owner_init(&r.locks, store_create(&r.store, "t"));
-        append(&r, r.locks.log, 2, spec);
-        go_down(&r, STOPPED);
-        come_up(&r, STOPPED);
-        append(&r, r.locks.log, 38, spec);
-        r.source.data = store_read_all(r.locks.log, 0, &r.source.len);
-        r.batch_bytes = batch_size(r.source.data);
-        stop(&r, AFTER_FLUSH);
+        grow_past_a_sync_point(&r, shape & 8 ? 18 : 2, 60);
         copy_foreign_block(block, shape & 1 ? SECOND : 0, shape & 2 ? BLOCK : 0,
                            shape & 4 ? 170 : VALUE_BYTES);
-        assert_int_equal(
-            vfs_faulty_overwrite(r.store.disk, segment_path(0, ".log"), 0, slice_of(block, BLOCK)), 0);
+        assert_int_equal(vfs_faulty_overwrite(r.store.disk, segment_path(0, ".log"), shape & 8 ? BLOCK : 0,
+                                              slice_of(block, BLOCK)),
+                         0);
         for (int load = 0; load < 2; load++) {
-            start(&r, AFTER_FLUSH);
-            assert_int_equal(plog_end_offset(r.locks.log), 40);
-            assert_in_range(count_unreadable(&r, 1), BLOCK / r.batch_bytes, BLOCK / r.batch_bytes + 1);
-            if (load == 0)
+            if (load > 0)
                 go_down(&r, KILLED);
+            start(&r, AFTER_FLUSH);
+            assert_int_equal(plog_end_offset(r.locks.log), 60);
+            assert_in_range(count_unreadable(&r, 1), BLOCK / r.batch_bytes, LOST_MAX);
         }
+        replica_fini(&r);
+    }
+}
+
+// Nothing good follows the block, so only the sync point tells which offsets the log has had.
+static void a_foreign_last_block_ends_the_log_at_the_sync_point_inside_it(void **state)
+{
+    for (int shape = 0; shape < 4; shape++) {
+        struct replica r;
+        uint8_t block[BLOCK];
+        grow_past_a_sync_point(&r, 2, 10);
+        copy_foreign_block(block, SECOND, shape & 1 ? BLOCK : 0, shape & 2 ? 170 : 100);
+        vfs_faulty_replace(r.store.disk, segment_path(0, ".log"), slice_of(block, r.source.len));
+        start(&r, AFTER_FLUSH);
+        assert_int_equal(plog_end_offset(r.locks.log), 2);
+        assert_int_equal(only_damage(&r).from, 0);
         replica_fini(&r);
     }
 }
@@ -691,6 +715,7 @@ TEST_GROUP("blocks")
         cmocka_unit_test(an_unsynced_block_with_later_offsets_is_cut_off),
         cmocka_unit_test(a_foreign_only_block_of_a_stopped_log_is_damage_from_its_start),
         cmocka_unit_test(recovery_does_not_go_on_inside_a_foreign_block),
+        cmocka_unit_test(a_foreign_last_block_ends_the_log_at_the_sync_point_inside_it),
         cmocka_unit_test(zeros_behind_a_closed_segment_never_make_its_last_block_foreign),
         cmocka_unit_test(a_load_without_checksums_takes_no_batches_for_padding),
         cmocka_unit_test(shorter_foreign_batches_that_reach_the_end_offset_are_not_read),
