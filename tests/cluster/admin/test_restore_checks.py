@@ -157,9 +157,12 @@ def test_so_is_one_that_lacks_a_shared_list_of_files(cluster, tmp_path):
     assert results(backup.run('restore', '--at', taken[1], status=1))[-1] == 'unreadable'
 
 
-def test_a_new_cluster_that_has_backed_itself_up_is_told_of_the_last_snapshot_of_the_old_one(backup, source, cluster):
-    filled(source, 'before', b'v')
-    old = [backup.run('create', 'before')[0]['snapshot'] for _ in range(2)]
+def test_a_new_cluster_that_has_backed_itself_up_is_told_of_the_last_snapshot_of_the_old_one(cluster, tmp_path):
+    with kraft.Cluster() as lost:
+        backup = Backup(sites.Site([lost.single(extra=dict(sites.SINGLE))]), tmp_path / 'backup')
+        filled(backup.site, 'before', b'v')
+        old = [backup.run('create')[0]['snapshot'] for _ in range(2)]
+        backup.run('create', 'before')
     site = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
     again = Backup(site, backup.location)
     filled(site, 'stray', b'v')
@@ -169,7 +172,7 @@ def test_a_new_cluster_that_has_backed_itself_up_is_told_of_the_last_snapshot_of
     assert 'other cluster' not in again.said
     for options in ('--dry-run',), ():
         again.run('restore', '--at', 'newest', *options)
-        assert f"the location's other cluster, use --at {old[-1]}" in again.said
+        assert f'other cluster, take its last complete snapshot with --at {old[-1]}' in again.said
 
 
 # ---- room

@@ -159,21 +159,24 @@ static int refuse_incomplete(const struct plan *p)
                          other.text, snapshot_label(&p->snapshot.name).text);
 }
 
-// False also if the snapshot cannot be read, or does not name its cluster.
-static bool is_of_other_cluster(const struct plan *p, const struct snapshot_name *name)
+enum origin { OF_THIS_CLUSTER, OF_ANOTHER_BUT_FLAWED, OF_ANOTHER_AND_WHOLE };
+
+// A snapshot that cannot be read, or that does not name its cluster, counts as one of this cluster.
+static enum origin origin_of(const struct plan *p, const struct snapshot_name *name)
 {
     struct snapshot s;
+    enum origin origin = OF_THIS_CLUSTER;
     const char *cluster =
         snapshot_open(&s, p->r->store, name, &p->r->a->err) == 0 ? field_text(s.head, "cluster_id") : "";
-    bool is_other = cluster[0] && strcmp(cluster, field_text(p->snapshot.head, "cluster_id")) != 0;
+    if (cluster[0] && strcmp(cluster, field_text(p->snapshot.head, "cluster_id")) != 0)
+        origin = can_replace(p, &s) ? OF_ANOTHER_AND_WHOLE : OF_ANOTHER_BUT_FLAWED;
     snapshot_close(&s);
-    return is_other;
+    return origin;
 }
 
 // If the schedule still runs when a lost cluster is replaced, the newest snapshot is of the nearly empty new
-// cluster, and its restore succeeds. So a cluster that gets its own snapshot back is told of its
-// predecessor's. Each snapshot costs a round trip, so the others are read only if the oldest is of another
-// cluster.
+// cluster, and its restore succeeds. So a cluster that gets its own snapshot back is told of the lost one's.
+// Each snapshot costs a round trip, so the others are read only if the oldest is of another cluster.
 static void warn_of_predecessor(const struct plan *p)
 {
     struct admin *a = p->r->a;
@@ -182,15 +185,19 @@ static void warn_of_predecessor(const struct plan *p)
     if (!target || strcmp(target, field_text(p->snapshot.head, "cluster_id")) != 0)
         return;
     if (snapshot_list(p->r->store, &list, &a->err) == 0 && list.count > 1 &&
-        is_of_other_cluster(p, &list.names[list.count - 1])) {
+        origin_of(p, &list.names[list.count - 1]) != OF_THIS_CLUSTER) {
         size_t i = 0;
-        while (i + 1 < list.count && !is_of_other_cluster(p, &list.names[i]))
+        while (i < list.count && origin_of(p, &list.names[i]) != OF_ANOTHER_AND_WHOLE)
             i++;
-        (void)admin_refused(
-            a,
-            "warning: the snapshot %s was taken of the cluster that it is restored into. If you "
-            "want the last snapshot of the location's other cluster, use --at %s",
-            snapshot_label(&p->snapshot.name).text, snapshot_label(&list.names[i]).text);
+        (void)admin_refused(a,
+                            "warning: the snapshot %s was taken of the cluster that it is restored into. The "
+                            "location also has "
+                            "snapshots of another cluster",
+                            snapshot_label(&p->snapshot.name).text);
+        if (i < list.count)
+            (void)admin_refused(a,
+                                "to restore the other cluster, take its last complete snapshot with --at %s",
+                                snapshot_label(&list.names[i]).text);
     }
     mem_free(list.names);
 }
