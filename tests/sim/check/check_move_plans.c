@@ -41,23 +41,28 @@ static int check_throttles(const struct image_config *c, void *sim)
     return 0;
 }
 
-// The image in which a topic first appeared. The newest one must have the topic.
-static const struct image *image_at_creation(const struct sim_reference *reference, struct uuid topic)
+// The image in which a topic appeared; NULL unless the broker has been drained ever since.
+static const struct image *image_at_creation(const struct sim_reference *reference, struct uuid topic,
+                                             broker_id drained)
 {
-    size_t i = 0;
-    while (!image_topic(sim_reference_batch(reference, i)->after, topic))
-        i++;
-    return sim_reference_batch(reference, i)->after;
+    const struct image *first = NULL;
+    for (size_t i = 0; i < sim_reference_count(reference); i++) {
+        const struct image *img = sim_reference_batch(reference, i)->after;
+        first = !first && image_topic(img, topic) ? img : first;
+        if (first && !drain__marked(img, drained))
+            return NULL;
+    }
+    return first;
 }
 
 // A deleted topic does not hinder a drain, so its undo may find fewer open brokers than it has replicas. The
 // undo then leaves a replica on a drained broker, and says so.
 static bool was_left_by_undo(const struct sim_reference *reference, const struct image_walk *w, broker_id id)
 {
-    const struct image *then = image_at_creation(reference, topic_id(w->topic));
-    const struct image_partition *p = image_partition(then, topic_id(w->topic), w->index);
+    const struct image *then = image_at_creation(reference, topic_id(w->topic), id);
+    const struct image_partition *p = then ? image_partition(then, topic_id(w->topic), w->index) : NULL;
     struct topic_origin origin;
-    if (!p || !topic_origin_find(then, topic_id(w->topic), &origin) || !drain__marked(then, id) ||
+    if (!p || !topic_origin_find(then, topic_id(w->topic), &origin) ||
         !broker_list_has(PARTITION_LIST(p, replicas), id) || broker_list_has(PARTITION_LIST(p, removing), id))
         return false;
     for (const struct image_broker *b = NULL; (b = image_broker_next(then, b)) != NULL;)
