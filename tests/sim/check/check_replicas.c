@@ -22,9 +22,11 @@ static void *make(struct sim *s)
 
 // A failback may empty all replicas of a tiered partition. Each then restarts at the remote end in its own
 // time, and does so before it serves as the leader. So until then the store holds the records for it.
-static bool is_held_by_store(struct sim *s, const struct partition *r, const struct sim_note *n)
+// Nothing else empties a replica that may lead, so in any other partition that is a bug.
+static bool is_held_by_store(struct sim *s, const struct ledger_partition *p, const struct partition *r,
+                             const struct sim_note *n)
 {
-    if (n->kind != NOTE_READ || plog_start_offset(r->log) < plog_end_offset(r->log))
+    if (p->failed_back_ms == 0 || n->kind != NOTE_READ || plog_start_offset(r->log) < plog_end_offset(r->log))
         return false;
     struct remote_log remote;
     remote_log_open(&remote, s, n->topic_id, n->partition);
@@ -49,7 +51,7 @@ static void note(void *state, const struct sim_note *n)
         // refilled.
         bool resigns = r && (partition_must_report(r, REPORT_LOSS) || partition_loss_is_unrefilled(&r->loss));
         if (r && !resigns && replica_set_must_hold(&p->replicas, id) &&
-            plog_end_offset(r->log) < n->offset + n->count && !is_held_by_store(s, r, n))
+            plog_end_offset(r->log) < n->offset + n->count && !is_held_by_store(s, p, r, n))
             sim_fail(s, REPLICATED,
                      "%s-%d: offset %lld was %s, but broker %d may lead and its log ends at %lld", n->topic,
                      n->partition, (long long)(n->offset + n->count - 1), acked ? "acknowledged" : "read", id,
@@ -61,7 +63,7 @@ const struct sim_checker check_committed_is_replicated = {
     .name = REPLICATED,
     .what =
         "every in-sync or eligible replica has a record by the time it is acknowledged with acks=all or read,"
-        " unless its log is empty and the record was read from the store",
+        " unless a failback has emptied its log and the record was read from the store",
     .make = make,
     .note = note,
 };
