@@ -110,6 +110,21 @@ void segment_reader_resume(struct segment_reader *r, uint64_t pos, log_offset ne
     r->anchored = true;
 }
 
+// A power cut may undo a truncation, and yet keep the block that later appends have written anew. That block
+// ends in bad bytes, as another file's does. If it went with them, the range would begin among the synced
+// records, and the log would go on with the batches that the truncation had removed. Those batches never have
+// the leader epoch of the batch that took their place.
+static bool may_be_written_anew(struct segment_reader *r)
+{
+    uint8_t bad[BATCH_HEADER_BYTES], behind[BATCH_HEADER_BYTES];
+    r->scan.pos = r->damage.end;
+    if (!batch_scan_peek(&r->scan, behind))
+        return false;
+    r->scan.pos = r->foreign_to;
+    return !batch_scan_peek(&r->scan, bad) ||
+           (batch_base_offset(bad) >= r->synced && batch_leader_epoch(bad) != batch_leader_epoch(behind));
+}
+
 // The rest of the range may be another file's block, which the reader would now enter in the middle. A search
 // from there would trust the block as if a good batch lay in front. So the reader goes on at `pos` only with
 // a batch that has the very offset `next` and was not suspect, and any search begins where the last one
@@ -117,7 +132,7 @@ void segment_reader_resume(struct segment_reader *r, uint64_t pos, log_offset ne
 void segment_reader_shorten_damage(struct segment_reader *r, uint64_t pos, log_offset next)
 {
     r->searched_to = r->damage.end;
-    r->only_base = pos < r->foreign_to ? -1 : next;
+    r->only_base = pos < r->foreign_to && !may_be_written_anew(r) ? -1 : next;
     r->damage.end = pos;
     r->damage.to = next;
     segment_reader_resume(r, pos, next);

@@ -305,6 +305,32 @@ static void a_foreign_last_block_ends_the_log_at_the_sync_point_inside_it(void *
     }
 }
 
+// The disk has got the first block that was written after the truncation, but not the truncation itself.
+static void a_power_cut_brings_no_truncated_batches_back(void **state)
+{
+    for (int shape = 0; shape < 4; shape++) {
+        struct replica r;
+        uint8_t block[BLOCK];
+        log_offset cut = shape & 1 ? 2 : 5;
+        grow_past_a_sync_point(&r, 2, 60);
+        start(&r, AFTER_FLUSH);
+        assert_int_equal(plog_truncate_to(r.locks.log, cut, NULL), 0);
+        append(&r, r.locks.log, 30,
+               (struct batch_spec){.epoch = 7, .value_bytes = shape & 2 ? 170 : VALUE_BYTES, .fill = 'n'});
+        memcpy(block, vfs_faulty_peek(r.store.disk, segment_path(0, ".log"), false).data, BLOCK);
+        plog_drop(r.locks.log);
+        store_drop_dir(&r.store);
+        vfs_faulty_crash_hard(r.store.disk);
+        assert_int_equal(vfs_faulty_peek(r.store.disk, segment_path(0, ".log"), false).len, r.source.len);
+        assert_int_equal(
+            vfs_faulty_overwrite(r.store.disk, segment_path(0, ".log"), 0, slice_of(block, BLOCK)), 0);
+        start(&r, AFTER_FLUSH);
+        assert_in_range(plog_end_offset(r.locks.log), cut, BLOCK / 170);
+        assert_true(plog_size(r.locks.log) <= BLOCK);
+        replica_fini(&r);
+    }
+}
+
 // They came while the log was stopped. The first load lists the file's size, which proves nothing for the
 // next.
 static void zeros_behind_a_closed_segment_never_make_its_last_block_foreign(void **state)
@@ -716,6 +742,7 @@ TEST_GROUP("blocks")
         cmocka_unit_test(a_foreign_only_block_of_a_stopped_log_is_damage_from_its_start),
         cmocka_unit_test(recovery_does_not_go_on_inside_a_foreign_block),
         cmocka_unit_test(a_foreign_last_block_ends_the_log_at_the_sync_point_inside_it),
+        cmocka_unit_test(a_power_cut_brings_no_truncated_batches_back),
         cmocka_unit_test(zeros_behind_a_closed_segment_never_make_its_last_block_foreign),
         cmocka_unit_test(a_load_without_checksums_takes_no_batches_for_padding),
         cmocka_unit_test(shorter_foreign_batches_that_reach_the_end_offset_are_not_read),
