@@ -359,6 +359,8 @@ void plog_pending_deletion_fini(struct plog_pending_deletion *d);
 
 // Producers that were silent for producer.id.expiration.ms are forgotten. Returns how many.
 unsigned plog_expire_producers(struct partition_log *log, time_ms now);
+// Applies a committed and verified batch to producer state that belongs to no log.
+void plog_replay_committed(struct producer_states *states, struct slice batch);
 
 // ---- flush ------------------------------------------------------------------------------------------------
 #define PLOG_FLUSH_FILES 14

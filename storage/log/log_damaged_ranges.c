@@ -11,9 +11,14 @@ bool plog_is_damaged(const struct partition_log *log)
 
 bool plog_damage_hides_producers(const struct partition_log *log)
 {
+    return plog_damage_hides_producers_below(log, INT64_MAX);
+}
+
+bool plog_damage_hides_producers_below(const struct partition_log *log, log_offset offset)
+{
     for (unsigned i = 0; plog_is_damaged(log) && log->loaded && i < log->loaded->count; i++) {
         const struct segment *s = log->loaded->segments[i];
-        for (unsigned k = 0; k < s->damaged_ranges_count; k++)
+        for (unsigned k = 0; k < s->damaged_ranges_count && s->damaged_ranges[k].from < offset; k++)
             if (s->damaged_ranges[k].skipped && s->damaged_ranges[k].to > plog_start_offset(log))
                 return true;
     }

@@ -87,8 +87,8 @@ void plog__note_producer(struct partition_log *log, const uint8_t *batch, size_t
         plog__feed_producers(log, plog__producers(log), batch, size, aborted);
 }
 
-void plog__feed_producers(struct partition_log *log, struct producer_states *p, const uint8_t *batch,
-                          size_t size, struct txn_index *aborted)
+static void feed(struct producer_states *p, const uint8_t *batch, size_t size, log_offset high_watermark,
+                 struct txn_index *aborted)
 {
     if (!batch_has_producer(batch))
         return;
@@ -104,10 +104,21 @@ void plog__feed_producers(struct partition_log *log, struct producer_states *p, 
     int32_t coordinator_epoch = known ? known->coordinator_epoch : -1;
     if (batch_count(batch) != 0 && !plog__marker(batch, size, &commit, &coordinator_epoch))
         return;
-    producer_states_prune(p, plog__load(&log->watermark));
+    producer_states_prune(p, high_watermark);
     log_offset first, stable = producer_states_stable_after(p, b.producer_id, b.last_offset);
     if (producer_states_marker(p, &b, commit, coordinator_epoch, &first) && !commit && aborted)
         txn_index_add(aborted, &(struct txn_index_entry){b.producer_id, first, b.last_offset, stable});
+}
+
+void plog__feed_producers(struct partition_log *log, struct producer_states *p, const uint8_t *batch,
+                          size_t size, struct txn_index *aborted)
+{
+    feed(p, batch, size, plog__load(&log->watermark), aborted);
+}
+
+void plog_replay_committed(struct producer_states *states, struct slice batch)
+{
+    feed(states, batch.data, batch.len, batch_base_offset(batch.data), NULL);
 }
 
 // ---- snapshots --------------------------------------------------------------------------------------------

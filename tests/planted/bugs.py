@@ -83,6 +83,8 @@ BUGS = [
     # Syncs of partition logs and small files
     Bug('small-file-not-synced', 'storage/small_file.c', 'rc = fs->ops->sync(f);', 'rc = 0;', LOG),
     Bug('small-file-name-not-synced', 'storage/small_file.c', 'rc = fs->ops->sync_dir(fs, dir);', 'rc = 0;', LOG),
+    Bug('power-cut-undoes-a-truncation', 'storage/log/segment_reader.c', '&& !may_be_written_anew(r)', '&& (may_be_written_anew(r) || true)',
+        'tests/unit/storage/test_storage blocks'),
     Bug('flush-skips-segment', 'storage/log/log_flush.c', 'if (s->synced < s->size || s->cut_unsynced) {', 'if (false) {', LOG),
     Bug('flush-skips-epochs', 'storage/log/log_flush.c', 'is_later(l->small_written_at[kind], l->small_synced)', 'false', LOG),
     Bug('flush-skips-segment-names', 'storage/log/log_flush.c', 'file_cache_sync_dir(f->log->dir->files, fs, f->sync_dir)', '0', LOG),
@@ -266,6 +268,8 @@ BUGS = [
         'err = err == ERR_NOTFOUND ? 0 : err; if (err != ERR_CORRUPT)',
         'tests/sim/runner/sim_run --quiet --jobs 1 --tiered --faults-ms 15000 --fault store-loss --seeds 30'),
     Bug('leader-stays-behind-its-tier', 'core/replica/tier/remote_fit.c', 'if (log->log_end < head->end)', 'if (false)', TIERED),
+    Bug('damaged-segment-takes-its-producers', 'core/server/upkeep/tier/local_retention.c',
+        'plog_prefix_adopt_producers(p->log, below, r->producers, r->why)', '0', TIER_REPLICAS),
     Bug('restart-forgets-producers', 'storage/log/tier/log_prefix.c', 'if (anchor->producers.len == 0)', 'if (true)', TIER_REPLICAS),
 
     # Consumer groups

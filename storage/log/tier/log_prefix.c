@@ -184,6 +184,32 @@ int plog_prefix_extend(struct partition_log *log, log_offset log_start, log_offs
     return rc || offset <= plog_start_offset(log) ? rc : plog_advance_start(log, offset, msg);
 }
 
+// Retention needs this snapshot in order to make room, so it may use the reserve.
+static int write_snapshot(struct partition_log *log, log_offset offset, const struct producer_states *states,
+                          struct errmsg *msg)
+{
+    int rc = plog__snapshot_write(log, states, offset, msg);
+    if (rc == ERR_NOSPACE && log_dir__give_reserve(log->dir))
+        rc = plog__snapshot_write(log, states, offset, msg);
+    return rc ? rc : plog__write_recent_batches(log, states, msg);
+}
+
+// The damaged range stays until all this is synced, so after a crash the caller repeats it.
+int plog_prefix_adopt_producers(struct partition_log *log, log_offset offset,
+                                const struct producer_states *states, struct errmsg *msg)
+{
+    unsigned first = plog__segment_index(log, offset);
+    MUST(first > 0 && log->loaded->segments[first]->base == offset);
+    log->loaded->segments[first - 1]->sides_unsynced |= SIDE_SNAPSHOTS;
+    bool postponed;
+    int rc = write_snapshot(log, offset, states, msg);
+    if (rc == 0)
+        rc = plog__rebuild_or_postpone(log, first, &postponed, msg);
+    if (rc == 0)
+        rc = plog__checksums_write(log, msg);
+    return rc ? plog__failed(log, rc, msg, "cannot rebuild the producer state") : plog_flush_all(log, msg);
+}
+
 // Puts an empty segment, which is one damaged range, in front of the log. DeleteRecords may have left
 // `offset` inside a batch, so the segment begins lower. The range is stored first, or a load would not know
 // of it.

@@ -56,6 +56,11 @@ int plog_prefix_extend(struct partition_log *log, log_offset log_start, log_offs
 // The same without the move. The caller completes it with plog_advance_start, or leaves it at that.
 int plog_prefix_prepare(struct partition_log *log, log_offset log_start, log_offset offset,
                         struct mutex *lock, struct errmsg *msg);
+// Takes `states` as the producer state at `offset`, which is the base of a segment other than the first.
+// Rebuilds the state from there on, and syncs it. Call it before the local start moves up to `offset`, if
+// damage below hides producers (log_damage.h). Under both of the owner's locks.
+int plog_prefix_adopt_producers(struct partition_log *log, log_offset offset,
+                                const struct producer_states *states, struct errmsg *msg);
 
 // Moves the local start down to `offset`, because the store no longer has the records from there on. Those
 // whose segments are gone become a damaged range (log_damage.h), which a patch can fill.

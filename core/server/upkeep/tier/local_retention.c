@@ -10,6 +10,10 @@
 //
 // The last step waits for the store, so it runs on the tier resyncer's pool. Its result is never kept.
 //
+// A replay skips a damaged range, and only the repair of that range corrects the producer state. If the range
+// simply went with its segment, the replica would keep a transaction open that has ended, or take a
+// producer's batch for a retry or a retry for a new batch. So the replica first takes the store's state.
+//
 // The restore of a backup writes months of records between two retention checks. So a topic from a backup is
 // checked after each upload too. If a restore still finds no room, such topics yield all that they have on
 // that disk: their active segments alone could fill it, and would stay until they were full.
@@ -21,6 +25,7 @@
 #include "core/server/partition/tier/remote_objects.h"
 #include "core/server/replicas/replica_internal.h"
 #include "storage/log/tier/log_prefix.h"
+#include "storage/tier/producer_download.h"
 
 #define FLUSHES_MAX 8 // for one run; each covers a limited number of segments
 #define CHECKS_MAX 32 // objects for one deletion, so that the first check is still fresh then
@@ -137,14 +142,23 @@ void local_retention_yield(struct partition *p, struct wake_list *wl)
 }
 
 // ---- with the store -------------------------------------------------------------------------------------
+// The store's producer state at `safe`.
+enum remote_producers {
+    PRODUCERS_UNREAD,
+    PRODUCERS_READ,
+    PRODUCERS_LOST, // for good, so the replica has only its own
+};
+
 struct release {
     struct partition *p;
     struct remote_head head; // when the check began
     log_offset from, below;  // the expired offsets
     log_offset safe;         // the store has all from `from` up to here
     unsigned checks;         // so far
-    struct wake_list wl;     // sent at the end
-    struct errmsg *why;      // the caller's
+    enum remote_producers remote;
+    struct producer_states *producers; // for PRODUCERS_READ
+    struct wake_list wl;               // sent at the end
+    struct errmsg *why;                // the caller's
 };
 
 static void find_expired(struct release *r)
@@ -180,27 +194,76 @@ static int check_cb(void *data, const struct remote_entry *segment)
     return r->safe == r->below || (r->checks >= CHECKS_MAX && frees_a_segment) ? ERR_EXISTS : 0;
 }
 
+// A commit removes the former manifest, so an object counts as lost only while the head stays the same.
+static bool has_lost_object(const struct release *r, int err)
+{
+    struct partition *p = r->p;
+    mutex_lock(&p->lock);
+    bool is_lost = (err == ERR_NOTFOUND || err == ERR_CORRUPT) && is_usable(p) &&
+                   remote_id_equal(p->tier->head.id, r->head.id);
+    if (is_lost)
+        log_warn(p->env->log, "tier", "the store cannot replace the producer state of a damaged segment",
+                 "log=%s-%d offset=%lld reason=%s", plog_topic(p->log), p->index, (long long)r->safe,
+                 r->why->text);
+    mutex_unlock(&p->lock);
+    return is_lost;
+}
+
+// Reads the state at the new local start if the replica's own is in doubt, and lets `safe` end there.
+static int read_producers(struct release *r)
+{
+    struct partition *p = r->p;
+    mutex_lock(&p->lock);
+    log_offset below = is_usable(p) ? plog_segment_base_of(p->log, r->safe) : 0;
+    bool is_needed = below > r->from && plog_damage_hides_producers_below(p->log, below);
+    mutex_unlock(&p->lock);
+    if (!is_needed)
+        return 0;
+    r->safe = below;
+    r->producers = producer_states_new();
+    int err = remote_producers_download(p->env->store, &r->head, p->topic_id, p->index, below, r->producers,
+                                        r->why);
+    if (err != 0 && !has_lost_object(r, err))
+        return err;
+    r->remote = err == 0 ? PRODUCERS_READ : PRODUCERS_LOST;
+    return 0;
+}
+
+static int adopt_producers_locked(struct release *r, log_offset below)
+{
+    MUST_HOLD(&r->p->lock);
+    struct partition *p = r->p;
+    if (!plog_damage_hides_producers_below(p->log, below) || r->remote == PRODUCERS_LOST)
+        return 0;
+    if (r->remote == PRODUCERS_UNREAD || below != r->safe)
+        return err_set(r->why, ERR_AGAIN, "the replica has changed");
+    int err = plog_prefix_adopt_producers(p->log, below, r->producers, r->why);
+    partition_wake_watches_locked(p, 0, true, &r->wl); // the last stable offset may have risen
+    return err;
+}
+
 // Drops the checked segments. The rules apply again, as they may have changed while the store was asked.
-static bool drop_locked(struct release *r)
+static int drop_locked(struct release *r, bool *dropped)
 {
     MUST_HOLD(&r->p->lock);
     struct partition *p = r->p;
     struct plog_local_expiry expiry = expire_locked(p);
     if (expiry.below == 0 || p->tier->head.branch != r->head.branch ||
         partition_local_start_locked(p) < r->from)
-        return false;
+        return 0;
     log_offset below = plog_segment_base_of(p->log, r->safe < expiry.below ? r->safe : expiry.below);
     log_offset from = partition_local_start_locked(p);
-    bool dropped = may_drop_below(p, below) &&
-                   plog_prefix_prepare(p->log, p->state.log_start, below, &p->lock, NULL) == 0 &&
-                   may_drop_below(p, below) && plog_advance_start(p->log, below, NULL) == 0;
-    if (dropped)
+    int err = may_drop_below(p, below) ? adopt_producers_locked(r, below) : 0;
+    *dropped = err == 0 && may_drop_below(p, below) &&
+               plog_prefix_prepare(p->log, p->state.log_start, below, &p->lock, NULL) == 0 &&
+               may_drop_below(p, below) && plog_advance_start(p->log, below, NULL) == 0;
+    if (*dropped)
         log_info(p->env->log, "tier", "retention deleted local segments that the store has",
                  "log=%s-%d rule=%s from=%lld to=%lld", plog_topic(p->log), p->index, expiry.rule,
                  (long long)from, (long long)below);
     partition_note_damage_locked(p);
     partition_tier_review_locked(p, &r->wl);
-    return dropped;
+    return err;
 }
 
 int local_retention_release(struct partition *p, bool *dropped, struct errmsg *why)
@@ -211,13 +274,18 @@ int local_retention_release(struct partition *p, bool *dropped, struct errmsg *w
                   ? remote_segments_each(p->env->store, &r.head, p->index, r.from, check_cb, &r, NULL, why)
                   : 0;
     err = err == ERR_EXISTS ? 0 : err;
+    int failed = r.safe > r.from ? read_producers(&r) : 0;
+    *dropped = false;
     lock_both(p);
-    *dropped = r.safe > r.from && drop_locked(&r);
+    if (failed == 0 && r.safe > r.from)
+        failed = drop_locked(&r, dropped);
+    err = failed != 0 ? failed : err;
     // Damaged segments take the older epochs with them. The tier resyncer's next attempt reads the store's.
     bool needs_epochs = *dropped && partition_lacks_epochs_locked(p);
     p->tier->sought_epochs &= !needs_epochs;
     p->tier->has_expired = err != 0 || needs_epochs;
     unlock_both(p);
     wake_list_send(&r.wl);
+    producer_states_free(r.producers);
     return err;
 }

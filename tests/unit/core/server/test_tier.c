@@ -9,6 +9,7 @@
 #include "core/metadata/tier_heads.h"
 #include "storage/format/producer_state.h"
 #include "storage/tier/head_copy.h"
+#include "storage/tier/producer_download.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/server/tier_fixture.h"
 #include "tests/unit/test_group.h"
@@ -124,6 +125,28 @@ static void rewrite(const char *path, size_t at)
     byte ^= 0x10;
     assert_int_equal(fs->ops->pwritev(file, &(struct iovec){&byte, 1}, 1, at), 0);
     vfs_file_unref(file);
+}
+
+static void the_store_has_the_producers_at_every_offset(void **state)
+{
+    tier_start(0, "", "");
+    tier_produce(1);
+    tier_produce_in_transaction(7, 0);
+    for (int32_t sequence = 0; sequence < 4; sequence++)
+        tier_produce_idempotent(8, sequence); // offsets 2 to 5
+    tier_end_transaction(7, true);
+    produce_and_settle(6);
+    struct remote_head head = tier_head();
+    assert_true(head.end > 8);
+    for (log_offset offset = 0; offset <= head.end; offset++) {
+        struct producer_states *states = producer_states_new();
+        assert_int_equal(
+            remote_producers_download(&bucket.store, &head, tier_place().topic, 0, offset, states, NULL), 0);
+        assert_int_equal(producer_states_first_open(states), offset > 1 && offset <= 6 ? 1 : -1);
+        const struct producer_entry *e = producer_states_find(states, 8);
+        assert_int_equal(e ? e->batches_count : 0, offset < 2 ? 0 : offset < 6 ? offset - 2 : 4);
+        producer_states_free(states);
+    }
 }
 
 static void a_damaged_segment_is_never_uploaded(void **state)
@@ -562,6 +585,7 @@ TEST_GROUP("tier")
         TEST(the_lag_keys_delay_the_upload),
         TEST(the_upload_interval_closes_the_active_segment),
         TEST(uploads_keep_to_the_byte_rate),
+        TEST(the_store_has_the_producers_at_every_offset),
         TEST(a_damaged_segment_is_never_uploaded),
         TEST(a_once_compacted_log_is_uploaded_with_its_gaps),
         TEST(an_outage_shows_as_lag_and_deletes_nothing),

@@ -413,6 +413,80 @@ static void the_epochs_of_a_damaged_segment_come_from_the_store(void **state)
     assert_int_equal(plog_epoch_of(replica(s)->log, 2), second);
 }
 
+// Without the snapshots behind the damaged batch, the next start replays the log and skips that batch.
+static void restart_with_hidden_batch(struct sim_node *s, const char *segment, uint64_t position)
+{
+    stop(s);
+    char path[64];
+    for (int offset = 3; offset < 10; offset++) {
+        (void)snprintf(path, sizeof path, DIR "/%020d.snapshot", offset);
+        if (vfs_faulty_exists(world_host_disk(s->host), path))
+            remove_file(s, path);
+    }
+    assert_int_equal(vfs_faulty_corrupt(world_host_disk(s->host), segment, position, 1), 0);
+    start(s);
+    tier_run(TIER_SETTLE_MS);
+}
+
+// The damaged range has the only batch of one producer, and the marker of another.
+static void the_producers_of_a_damaged_segment_come_from_the_store(void **state)
+{
+    tier_start(0, "", "");
+    tier_produce(1);
+    tier_produce_in_transaction(PRODUCER, 0);
+    tier_produce_idempotent(PRODUCER + 1, 0);
+    tier_end_transaction(PRODUCER, false);
+    produce_and_settle(5);
+    struct sim_node *s = tier_leader();
+    restart_with_hidden_batch(s, DIR "/00000000000000000002.log", 100);
+    for (int round = 0; round < 2; round++) {
+        check_readable(0, 9);
+        struct partition_log *log = replica(s)->log;
+        assert_int_equal(local_start(s), 5);
+        assert_int_equal(plog_end_offset(log), 9); // no second marker
+        assert_int_equal(producer_states_first_open(plog_producers(log)), -1);
+        assert_non_null(producer_states_find(plog_producers(log), PRODUCER + 1));
+        crash(s, true);
+        start(s);
+    }
+}
+
+// The store's segments end at 1, 3 and 5, and those of the only replica at 2 and 4.
+static struct sim_node *start_with_other_boundaries(void)
+{
+    tier_start(2, "kraft.remote.log.upload.interval.ms=10000", "");
+    produce_and_settle(1);
+    produce_and_settle(2);
+    tier_produce_idempotent(PRODUCER, 0);
+    produce_and_settle(1);
+    assert_true(tier_segments()[2].base == 3 && tier_segments()[2].end == 5);
+    struct sim_node *s = a_follower();
+    reassign(s->id, -1);
+    return s;
+}
+
+static void the_producers_are_replayed_up_to_the_middle_of_a_remote_segment(void **state)
+{
+    struct sim_node *s = start_with_other_boundaries();
+    restart_with_hidden_batch(s, DIR "/00000000000000000002.log", 600);
+    assert_int_equal(local_start(s), 4);
+    assert_non_null(producer_states_find(plog_producers(replica(s)->log), PRODUCER));
+}
+
+// Waiting would bring nothing back, and would fill the disk.
+static void a_damaged_segment_goes_although_the_store_has_lost_its_producers(void **state)
+{
+    struct sim_node *s = start_with_other_boundaries();
+    char key[REMOTE_KEY_BYTES];
+    (void)remote_key(&tier_segments()[2].ref, 0, REMOTE_SEGMENT, key);
+    for (unsigned i = 0; i < bucket.count; i++)
+        if (strcmp(bucket.objects[i].key, key) == 0)
+            ((uint8_t *)(uintptr_t)bucket.objects[i].bytes.data)[100] ^= 1;
+    restart_with_hidden_batch(s, DIR "/00000000000000000002.log", 600);
+    assert_int_equal(local_start(s), 4);
+    assert_null(producer_states_find(plog_producers(replica(s)->log), PRODUCER));
+}
+
 // ---- turning the tier off -------------------------------------------------------------------------------
 static void every_replica_starts_locally_once_the_tier_is_off(void **state)
 {
@@ -896,6 +970,9 @@ TEST_GROUP("tier_replicas")
         TEST(lost_files_do_not_move_the_log_start),
         TEST(the_only_replica_leaves_a_damaged_segment_to_the_store),
         TEST(the_epochs_of_a_damaged_segment_come_from_the_store),
+        TEST(the_producers_of_a_damaged_segment_come_from_the_store),
+        TEST(the_producers_are_replayed_up_to_the_middle_of_a_remote_segment),
+        TEST(a_damaged_segment_goes_although_the_store_has_lost_its_producers),
         TEST(every_replica_starts_locally_once_the_tier_is_off),
         TEST(local_retention_under_way_deletes_nothing_once_the_key_is_off),
         TEST(local_retention_under_way_deletes_nothing_once_the_head_is_off),
