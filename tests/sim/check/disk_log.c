@@ -182,13 +182,23 @@ static bool agrees(const struct walk *w, struct slice b)
            (committed < 0 || committed == batch_leader_epoch(b.data));
 }
 
+// No checksum covers a base offset. If rot has raised one beyond the committed end, the jump would pass for a
+// gap of compaction, and the log would seem to have all that was committed.
+static bool may_have_rotten_offset(const struct vfs_faulty *disk, const struct pick *segment,
+                                   const struct walk *w, struct slice b)
+{
+    log_offset base = batch_base_offset(b.data);
+    return base > w->next && base >= w->p->committed && vfs_faulty_is_rotten(disk, segment->path);
+}
+
 // Moves w->next over the segment's batches. False: it has stopped at one that does not agree.
 static bool walk_segment(const struct vfs_faulty *disk, const struct pick *segment, struct walk *w)
 {
     struct slice file = vfs_faulty_peek(disk, segment->path, false);
     for (size_t pos = 0; pos < file.len;) {
         struct slice b = batch_at(file, pos);
-        if (slice_is_null(b) || !is_intact(disk, segment, pos, b) || !agrees(w, b)) {
+        if (slice_is_null(b) || !is_intact(disk, segment, pos, b) ||
+            may_have_rotten_offset(disk, segment, w, b) || !agrees(w, b)) {
             if (!w->skips_rot || !vfs_faulty_is_rotten(disk, segment->path))
                 return false;
             w->is_behind_rot = true;
