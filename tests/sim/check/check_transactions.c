@@ -41,7 +41,7 @@ static void check_is_not_set_aside(const struct sim_transactions *all, const str
     if (!split)
         return;
     uint64_t asked_ms = e->asked_us / 1000;
-    if (t->home != all->sim || (asked_ms > split->cut_made_ms && asked_ms > split->cut->until_ms))
+    if (t->home != all->sim || (asked_ms > split->cut_made_ms && asked_ms > split->cut->served_until_ms))
         sim_fail(
             all->sim, EXACT,
             "batch %u of transaction %u was cut off by a failback, but offset %lld of partition %d has it",

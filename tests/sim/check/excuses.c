@@ -267,7 +267,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .name = "drill",
             .cause = "a drill promotes a copy",
             .scope = "what its readers see of the source's transactions at the fork, and its own writes",
-            .ends = "with the discard's cut",
+            .ends = "with the discard's cut, and on a follower when it hears of that",
             .row = "A [drill]",
         },
     [EXCUSE_COPY_STOPPED] =

@@ -50,6 +50,7 @@ struct ledger_loss {
     uint64_t since_ms;        // when `from` was committed
     uint64_t at_ms;           // when it happened
     uint64_t until_ms;        // when a leader of an earlier epoch last ran; at least at_ms
+    uint64_t served_until_ms; // the same for a leader or a follower, since both answer consumers
     leader_epoch epoch;       // the first one without those records; 0 for an only replica
     bool untraceable;         // a disk was exchanged in a way that no node can tell
     log_offset kept_to;       // the other site of a mirror has not lost those below

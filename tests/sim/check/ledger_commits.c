@@ -43,7 +43,7 @@ static bool is_deposed_by_a_loss(struct sim_ledger *l, struct ledger_partition *
         if (leader->epoch >= loss->epoch)
             continue;
         deposed = true;
-        loss->until_ms = ledger__now_ms(l);
+        loss->until_ms = loss->served_until_ms = ledger__now_ms(l);
         if (leader->high_watermark > loss->to)
             loss->to = leader->high_watermark;
     }
@@ -71,6 +71,15 @@ static void follow(struct sim_ledger *l, const struct partition *leader)
         commit_up_to(l, p, leader);
 }
 
+// A follower that has not heard of a cut answers consumers from the history that the cut has ended.
+static void note_follower(struct sim_ledger *l, const struct partition *follower)
+{
+    const struct ledger_partition *p = sim_ledger_find(l, follower->topic_id, follower->index);
+    for (struct ledger_loss *loss = p ? p->losses : NULL; loss; loss = loss->next)
+        if (follower->state.epoch < loss->epoch)
+            loss->served_until_ms = ledger__now_ms(l);
+}
+
 // Returns a sum of the states of all its leaders, which it follows if there is a ledger.
 static uint64_t visit_leaders(const struct replica_manager *m, struct sim_ledger *l)
 {
@@ -79,6 +88,8 @@ static uint64_t visit_leaders(const struct replica_manager *m, struct sim_ledger
         const struct topic_replicas *t = m->topics.slots[i].value;
         for (int32_t k = 0; t && k < t->slots_count; k++) {
             const struct partition *p = t->slots[k];
+            if (l && l->has_losses && p && p->mirror && p->state.role == REPLICA_FOLLOWER)
+                note_follower(l, p);
             if (!p || p->state.role != REPLICA_LEADER || !p->log || p->deleted)
                 continue;
             sum = sum * 31 + (uint64_t)p->state.high_watermark + ((uint64_t)p->state.log_start << 20) +

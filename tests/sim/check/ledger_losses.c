@@ -76,7 +76,7 @@ static void compare_with_other_site(struct sim_ledger *l, const struct ledger_pa
 
 static struct ledger_loss *add_loss(struct sim_ledger *l, struct ledger_partition *p, struct ledger_loss loss)
 {
-    loss.at_ms = loss.until_ms = ledger__now_ms(l);
+    loss.at_ms = loss.until_ms = loss.served_until_ms = ledger__now_ms(l);
     loss.missing_from = loss.kept_to = loss.from;
     compare_with_other_site(l, p, &loss);
     loss.to = p->committed > loss.from ? p->committed : loss.from;

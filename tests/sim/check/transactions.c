@@ -162,7 +162,7 @@ static bool is_parted(const struct mirror_split *split, const struct sim *reader
     if (t->ends[w->partition] <= split->from || t->committed_ms < split->promised_until_ms ||
         (split->cut && t->begun_ms > split->cut->until_ms))
         return false;
-    unsigned keeper = split->cut && asked_ms > split->cut->until_ms ? !split->cut_site : reader->site;
+    unsigned keeper = split->cut && asked_ms > split->cut->served_until_ms ? !split->cut_site : reader->site;
     return split->promoted_ms[keeper] > 0 ? !was_written_while_promoted(split, t, w, keeper)
                                           : was_written_while_promoted(split, t, w, !keeper);
 }
