@@ -11,16 +11,21 @@ bool plog_is_damaged(const struct partition_log *log)
 
 bool plog_damage_hides_producers(const struct partition_log *log)
 {
-    return plog_damage_hides_producers_below(log, INT64_MAX);
+    struct plog_hiding_segment first;
+    return plog_first_hiding_segment(log, &first);
 }
 
-bool plog_damage_hides_producers_below(const struct partition_log *log, log_offset offset)
+bool plog_first_hiding_segment(const struct partition_log *log, struct plog_hiding_segment *out)
 {
     for (unsigned i = 0; plog_is_damaged(log) && log->loaded && i < log->loaded->count; i++) {
         const struct segment *s = log->loaded->segments[i];
-        for (unsigned k = 0; k < s->damaged_ranges_count && s->damaged_ranges[k].from < offset; k++)
-            if (s->damaged_ranges[k].skipped && s->damaged_ranges[k].to > plog_start_offset(log))
+        for (unsigned k = 0; k < s->damaged_ranges_count; k++) {
+            if (s->damaged_ranges[k].skipped && s->damaged_ranges[k].to > plog_start_offset(log)) {
+                *out = (struct plog_hiding_segment){s->base, plog__segment_end(log, i),
+                                                    s->damaged_ranges[0].from};
                 return true;
+            }
+        }
     }
     return false;
 }

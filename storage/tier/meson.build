@@ -10,7 +10,7 @@ storage_sources += files(
   'keys.c',
   'manifest.c',
   'head_copy.c',
-  'producer_download.c',
+  'producer_replay.c',
   'store_lease.c',
   'segment_download.c',
   'segment_upload.c',

@@ -184,6 +184,13 @@ int plog_prefix_extend(struct partition_log *log, log_offset log_start, log_offs
     return rc || offset <= plog_start_offset(log) ? rc : plog_advance_start(log, offset, msg);
 }
 
+int plog_prefix_producers_at(struct partition_log *log, log_offset offset, struct producer_states *out,
+                             struct errmsg *msg)
+{
+    int rc = plog__need(log, msg);
+    return rc ? rc : plog__producers_at(log, offset, out, msg);
+}
+
 // Retention needs this snapshot in order to make room, so it may use the reserve.
 static int write_snapshot(struct partition_log *log, log_offset offset, const struct producer_states *states,
                           struct errmsg *msg)

@@ -56,6 +56,9 @@ int plog_prefix_extend(struct partition_log *log, log_offset log_start, log_offs
 // The same without the move. The caller completes it with plog_advance_start, or leaves it at that.
 int plog_prefix_prepare(struct partition_log *log, log_offset log_start, log_offset offset,
                         struct mutex *lock, struct errmsg *msg);
+// Fills `out` with the producer state after the batches below `offset`. Under both of the owner's locks.
+int plog_prefix_producers_at(struct partition_log *log, log_offset offset, struct producer_states *out,
+                             struct errmsg *msg);
 // Takes `states` as the producer state at `offset`, which is the base of a segment other than the first.
 // Rebuilds the state from there on, and syncs it. Call it before the local start moves up to `offset`, if
 // damage below hides producers (log_damage.h). Under both of the owner's locks.

@@ -12,7 +12,7 @@
 //
 // A replay skips a damaged range, and only the repair of that range corrects the producer state. If the range
 // simply went with its segment, the replica would keep a transaction open that has ended, or take a
-// producer's batch for a retry or a retry for a new batch. So the replica first takes the store's state.
+// producer's batch for a retry or a retry for a new batch. So the replica first replays the store's copy.
 //
 // The restore of a backup writes months of records between two retention checks. So a topic from a backup is
 // checked after each upload too. If a restore still finds no room, such topics yield all that they have on
@@ -25,7 +25,7 @@
 #include "core/server/partition/tier/remote_objects.h"
 #include "core/server/replicas/replica_internal.h"
 #include "storage/log/tier/log_prefix.h"
-#include "storage/tier/producer_download.h"
+#include "storage/tier/producer_replay.h"
 
 #define FLUSHES_MAX 8 // for one run; each covers a limited number of segments
 #define CHECKS_MAX 32 // objects for one deletion, so that the first check is still fresh then
@@ -142,11 +142,11 @@ void local_retention_yield(struct partition *p, struct wake_list *wl)
 }
 
 // ---- with the store -------------------------------------------------------------------------------------
-// The store's producer state at `safe`.
-enum remote_producers {
-    PRODUCERS_UNREAD,
-    PRODUCERS_READ,
-    PRODUCERS_LOST, // for good, so the replica has only its own
+// The producer state at the end of a segment whose damage hides producers.
+enum replay_state {
+    REPLAY_NONE,
+    REPLAY_DONE,
+    REPLAY_IMPOSSIBLE, // waiting would only fill the disk, so the replica keeps the state that it has
 };
 
 struct release {
@@ -155,8 +155,8 @@ struct release {
     log_offset from, below;  // the expired offsets
     log_offset safe;         // the store has all from `from` up to here
     unsigned checks;         // so far
-    enum remote_producers remote;
-    struct producer_states *producers; // for PRODUCERS_READ
+    enum replay_state replay;
+    struct producer_states *producers; // at `safe`, after REPLAY_DONE
     struct wake_list wl;               // sent at the end
     struct errmsg *why;                // the caller's
 };
@@ -194,52 +194,72 @@ static int check_cb(void *data, const struct remote_entry *segment)
     return r->safe == r->below || (r->checks >= CHECKS_MAX && frees_a_segment) ? ERR_EXISTS : 0;
 }
 
-// A commit removes the former manifest, so an object counts as lost only while the head stays the same.
-static bool has_lost_object(const struct release *r, int err)
+static void give_up_replay_locked(struct release *r)
 {
+    MUST_HOLD(&r->p->lock);
     struct partition *p = r->p;
-    mutex_lock(&p->lock);
-    bool is_lost = (err == ERR_NOTFOUND || err == ERR_CORRUPT) && is_usable(p) &&
-                   remote_id_equal(p->tier->head.id, r->head.id);
-    if (is_lost)
-        log_warn(p->env->log, "tier", "the store cannot replace the producer state of a damaged segment",
-                 "log=%s-%d offset=%lld reason=%s", plog_topic(p->log), p->index, (long long)r->safe,
-                 r->why->text);
-    mutex_unlock(&p->lock);
-    return is_lost;
+    r->replay = REPLAY_IMPOSSIBLE;
+    log_warn(p->env->log, "tier", "deleting a damaged segment without correcting the producer state",
+             "log=%s-%d end_offset=%lld reason=%s", plog_topic(p->log), p->index, (long long)r->safe,
+             r->why->text);
 }
 
-// Reads the state at the new local start if the replica's own is in doubt, and lets `safe` end there.
-static int read_producers(struct release *r)
+// A segment that hides producers goes in a run of its own, so that a failure keeps no older segment. Returns
+// the offset from which to replay, with the state there in `producers`; -1 if no such segment goes in this
+// run.
+static log_offset begin_replay_locked(struct release *r, int *err)
+{
+    MUST_HOLD(&r->p->lock);
+    struct partition *p = r->p;
+    struct plog_hiding_segment hiding;
+    if (!is_usable(p) || !plog_first_hiding_segment(p->log, &hiding) || hiding.end > r->safe)
+        return -1;
+    r->safe = hiding.base > r->from ? hiding.base : hiding.end;
+    if (hiding.base > r->from)
+        return -1;
+    r->producers = producer_states_new();
+    *err = plog_prefix_producers_at(p->log, hiding.damaged, r->producers, r->why);
+    partition_note_damage_locked(p);
+    return hiding.damaged;
+}
+
+// A commit removes the former manifest, so an object counts as lost only while the head stays the same.
+static int replay_producers(struct release *r)
 {
     struct partition *p = r->p;
-    mutex_lock(&p->lock);
-    log_offset below = is_usable(p) ? plog_segment_base_of(p->log, r->safe) : 0;
-    bool is_needed = below > r->from && plog_damage_hides_producers_below(p->log, below);
-    mutex_unlock(&p->lock);
-    if (!is_needed)
+    int err = 0;
+    lock_both(p);
+    log_offset from = begin_replay_locked(r, &err);
+    unlock_both(p);
+    if (from < 0)
         return 0;
-    r->safe = below;
-    r->producers = producer_states_new();
-    int err = remote_producers_download(p->env->store, &r->head, p->topic_id, p->index, below, r->producers,
-                                        r->why);
-    if (err != 0 && !has_lost_object(r, err))
-        return err;
-    r->remote = err == 0 ? PRODUCERS_READ : PRODUCERS_LOST;
-    return 0;
+    if (err == 0)
+        err = remote_producers_replay(p->env->store, &r->head, p->index, from, r->safe, r->producers, r->why);
+    mutex_lock(&p->lock);
+    if (err == 0)
+        r->replay = REPLAY_DONE;
+    else if ((err == ERR_NOTFOUND || err == ERR_CORRUPT || err == ERR_NOSPACE) && is_usable(p) &&
+             remote_id_equal(p->tier->head.id, r->head.id))
+        give_up_replay_locked(r);
+    mutex_unlock(&p->lock);
+    return r->replay == REPLAY_NONE ? err : 0;
 }
 
 static int adopt_producers_locked(struct release *r, log_offset below)
 {
     MUST_HOLD(&r->p->lock);
     struct partition *p = r->p;
-    if (!plog_damage_hides_producers_below(p->log, below) || r->remote == PRODUCERS_LOST)
+    struct plog_hiding_segment hiding;
+    if (!plog_first_hiding_segment(p->log, &hiding) || hiding.end > below || r->replay == REPLAY_IMPOSSIBLE)
         return 0;
-    if (r->remote == PRODUCERS_UNREAD || below != r->safe)
+    if (r->replay == REPLAY_NONE || below != r->safe)
         return err_set(r->why, ERR_AGAIN, "the replica has changed");
     int err = plog_prefix_adopt_producers(p->log, below, r->producers, r->why);
     partition_wake_watches_locked(p, 0, true, &r->wl); // the last stable offset may have risen
-    return err;
+    if (err != ERR_NOSPACE)
+        return err;
+    give_up_replay_locked(r);
+    return 0;
 }
 
 // Drops the checked segments. The rules apply again, as they may have changed while the store was asked.
@@ -274,7 +294,8 @@ int local_retention_release(struct partition *p, bool *dropped, struct errmsg *w
                   ? remote_segments_each(p->env->store, &r.head, p->index, r.from, check_cb, &r, NULL, why)
                   : 0;
     err = err == ERR_EXISTS ? 0 : err;
-    int failed = r.safe > r.from ? read_producers(&r) : 0;
+    log_offset checked = r.safe;
+    int failed = r.safe > r.from ? replay_producers(&r) : 0;
     *dropped = false;
     lock_both(p);
     if (failed == 0 && r.safe > r.from)
@@ -283,7 +304,7 @@ int local_retention_release(struct partition *p, bool *dropped, struct errmsg *w
     // Damaged segments take the older epochs with them. The tier resyncer's next attempt reads the store's.
     bool needs_epochs = *dropped && partition_lacks_epochs_locked(p);
     p->tier->sought_epochs &= !needs_epochs;
-    p->tier->has_expired = err != 0 || needs_epochs;
+    p->tier->has_expired = err != 0 || needs_epochs || (*dropped && r.safe < checked);
     unlock_both(p);
     wake_list_send(&r.wl);
     producer_states_free(r.producers);

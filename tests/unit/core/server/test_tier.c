@@ -9,7 +9,7 @@
 #include "core/metadata/tier_heads.h"
 #include "storage/format/producer_state.h"
 #include "storage/tier/head_copy.h"
-#include "storage/tier/producer_download.h"
+#include "storage/tier/producer_replay.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/server/tier_fixture.h"
 #include "tests/unit/test_group.h"
@@ -127,7 +127,7 @@ static void rewrite(const char *path, size_t at)
     vfs_file_unref(file);
 }
 
-static void the_store_has_the_producers_at_every_offset(void **state)
+static void producers_are_replayed_between_any_two_offsets(void **state)
 {
     tier_start(0, "", "");
     tier_produce(1);
@@ -140,8 +140,9 @@ static void the_store_has_the_producers_at_every_offset(void **state)
     assert_true(head.end > 8);
     for (log_offset offset = 0; offset <= head.end; offset++) {
         struct producer_states *states = producer_states_new();
-        assert_int_equal(
-            remote_producers_download(&bucket.store, &head, tier_place().topic, 0, offset, states, NULL), 0);
+        assert_int_equal(remote_producers_replay(&bucket.store, &head, 0, 0, offset / 2, states, NULL), 0);
+        assert_int_equal(remote_producers_replay(&bucket.store, &head, 0, offset / 2, offset, states, NULL),
+                         0);
         assert_int_equal(producer_states_first_open(states), offset > 1 && offset <= 6 ? 1 : -1);
         const struct producer_entry *e = producer_states_find(states, 8);
         assert_int_equal(e ? e->batches_count : 0, offset < 2 ? 0 : offset < 6 ? offset - 2 : 4);
@@ -585,7 +586,7 @@ TEST_GROUP("tier")
         TEST(the_lag_keys_delay_the_upload),
         TEST(the_upload_interval_closes_the_active_segment),
         TEST(uploads_keep_to_the_byte_rate),
-        TEST(the_store_has_the_producers_at_every_offset),
+        TEST(producers_are_replayed_between_any_two_offsets),
         TEST(a_damaged_segment_is_never_uploaded),
         TEST(a_once_compacted_log_is_uploaded_with_its_gaps),
         TEST(an_outage_shows_as_lag_and_deletes_nothing),

@@ -473,6 +473,18 @@ static void the_producers_are_replayed_up_to_the_middle_of_a_remote_segment(void
     assert_non_null(producer_states_find(plog_producers(replica(s)->log), PRODUCER));
 }
 
+static void a_full_disk_does_not_keep_a_segment_that_hides_producers(void **state)
+{
+    struct sim_node *s = start_with_other_boundaries();
+    bucket.down = true;
+    restart_with_hidden_batch(s, DIR "/00000000000000000002.log", 600);
+    assert_int_equal(local_start(s), 0);
+    vfs_faulty_set_capacity(world_host_disk(s->host), 1);
+    bucket.down = false;
+    tier_run(TIER_SETTLE_MS);
+    assert_int_equal(local_start(s), 4);
+}
+
 // Waiting would bring nothing back, and would fill the disk.
 static void a_damaged_segment_goes_although_the_store_has_lost_its_producers(void **state)
 {
@@ -972,6 +984,7 @@ TEST_GROUP("tier_replicas")
         TEST(the_epochs_of_a_damaged_segment_come_from_the_store),
         TEST(the_producers_of_a_damaged_segment_come_from_the_store),
         TEST(the_producers_are_replayed_up_to_the_middle_of_a_remote_segment),
+        TEST(a_full_disk_does_not_keep_a_segment_that_hides_producers),
         TEST(a_damaged_segment_goes_although_the_store_has_lost_its_producers),
         TEST(every_replica_starts_locally_once_the_tier_is_off),
         TEST(local_retention_under_way_deletes_nothing_once_the_key_is_off),
