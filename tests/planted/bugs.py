@@ -269,7 +269,7 @@ BUGS = [
         'tests/sim/runner/sim_run --quiet --jobs 1 --tiered --faults-ms 15000 --fault store-loss --seeds 30'),
     Bug('leader-stays-behind-its-tier', 'core/replica/tier/remote_fit.c', 'if (log->log_end < head->end)', 'if (false)', TIERED),
     Bug('damaged-segment-takes-its-producers', 'core/server/upkeep/tier/local_retention.c',
-        'plog_prefix_adopt_producers(p->log, below, r->producers, r->why)', '0', TIER_REPLICAS),
+        'plog_prefix_adopt_producers(p->log, below, r->producers, r->why)', '0', 'tests/unit/core/server/test_server tier_damage'),
     Bug('restart-forgets-producers', 'storage/log/tier/log_prefix.c', 'if (anchor->producers.len == 0)', 'if (true)', TIER_REPLICAS),
 
     # Consumer groups

@@ -53,6 +53,7 @@ groups = [
   'throttle',
   'tier',
   'tier_clones',
+  'tier_damage',
   'tier_losses',
   'tier_replicas',
 ]

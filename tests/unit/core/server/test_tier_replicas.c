@@ -7,8 +7,6 @@
 #include <stdio.h>
 #include <cmocka.h>
 
-#include "core/protocol/gen/alter_partition_reassignments_request.h"
-#include "core/protocol/gen/alter_partition_reassignments_response.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/fetch_request.h"
 #include "core/protocol/gen/fetch_response.h"
@@ -23,116 +21,14 @@
 #include "storage/log/log_purge.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/locked.h"
-#include "tests/unit/core/server/tier_fixture.h"
+#include "tests/unit/core/server/tier_replica_fixture.h"
 #include "tests/unit/test_group.h"
 
-#define SETTLE_MS 15000
-#define DIR "/data/t-0"
 #define KEEP_A_SEGMENT "local.retention.bytes=900"
 #define UNCLEAN "unclean.leader.election.enable=true"
 #define TURN_OFF "remote.storage.enable=false remote.log.delete.on.disable=true"
 #define TURN_ON "remote.storage.enable=true"
 #define NO_WAIT "kraft.election.recovery.wait.ms=0\n"
-#define CONSUMER (-1)
-#define PRODUCER 7
-
-typedef struct kp_fetch_response_partition_data fetched;
-
-static struct partition *replica(const struct sim_node *s)
-{
-    struct partition *p = replica_table_get(&s->server->broker.replicas->topics, tier_place().topic, 0);
-    assert_non_null(p);
-    return p;
-}
-
-static log_offset local_start(const struct sim_node *s)
-{
-    return plog_start_offset(replica(s)->log);
-}
-
-static struct sim_node *a_follower(void)
-{
-    return nodes_get(&nodes, tier_leader()->id == 11 ? 12 : 11);
-}
-
-static void produce_and_settle(unsigned records)
-{
-    tier_produce(records);
-    tier_run(SETTLE_MS);
-}
-
-static void start(struct sim_node *s)
-{
-    node_start(s);
-    assert_true(nodes_wait_running(&nodes, TIER_SETTLE_MS));
-    tier_run(SETTLE_MS);
-}
-
-static void stop(struct sim_node *s)
-{
-    node_end(s);
-    bucket.store.canceled = false; // the nodes share it
-}
-
-static void crash(struct sim_node *s, bool machine)
-{
-    node_crash(s, machine);
-    tier_run(SETTLE_MS);
-}
-
-static void reassign_to(int32_t *replicas, int32_t count)
-{
-    struct kp_alter_partition_reassignments_request_reassignable_partition p = {.replicas = replicas,
-                                                                                .replicas_count = count};
-    struct kp_alter_partition_reassignments_request_reassignable_topic t = {
-        .name = SLICE_LIT("t"), .partitions = &p, .partitions_count = 1};
-    struct kp_alter_partition_reassignments_request in;
-    kp_alter_partition_reassignments_request_init(&in);
-    in.topics = &t;
-    in.topics_count = 1;
-    struct kp_alter_partition_reassignments_response *out =
-        nodes_ask(&nodes, tier_leader(), KP_API_ALTER_PARTITION_REASSIGNMENTS, 0, &in, TIER_SETTLE_MS);
-    assert_int_equal(out->responses[0].partitions[0].error_code, KE_NONE);
-    tier_run(SETTLE_MS);
-}
-
-// `second` may be -1.
-static void reassign(broker_id first, broker_id second)
-{
-    reassign_to((int32_t[]){first, second}, second < 0 ? 1 : 2);
-}
-
-static fetched *fetch(struct sim_node *from, broker_id as, log_offset offset)
-{
-    struct kp_fetch_request_fetch_partition p;
-    kp_fetch_request_fetch_partition_init(&p);
-    p.fetch_offset = offset;
-    p.partition_max_bytes = 1 << 20;
-    struct kp_fetch_request_fetch_topic t = {
-        .topic_id = tier_place().topic, .partitions = &p, .partitions_count = 1};
-    struct kp_fetch_request in;
-    kp_fetch_request_init(&in);
-    in.replica_state.replica_id = as;
-    in.max_wait_ms = 1000;
-    in.min_bytes = 1;
-    in.isolation_level = as == CONSUMER;
-    in.topics = &t;
-    in.topics_count = 1;
-    struct kp_fetch_response *out = nodes_ask(&nodes, from, KP_API_FETCH, 17, &in, TIER_SETTLE_MS);
-    return &out->responses[0].partitions[0];
-}
-
-static void check_readable(log_offset from, log_offset to)
-{
-    while (from < to) {
-        fetched *f = fetch(tier_leader(), CONSUMER, from);
-        assert_int_equal(f->error_code, KE_NONE);
-        assert_true(f->records.bytes.len > 0);
-        for (struct batch_iter it = batch_iter_of(f->records.bytes); batch_iter_next(&it); from++)
-            assert_int_equal(batch_base_offset(it.batch), from);
-    }
-    assert_int_equal(from, to);
-}
 
 struct name_search {
     const char *part;
@@ -152,12 +48,6 @@ static struct name_search find_files(const struct sim_node *s, const char *part)
     struct name_search search = {.part = part};
     vfs_faulty_peek_names(world_host_disk(s->host), DIR, false, note_name, &search);
     return search;
-}
-
-static void remove_file(const struct sim_node *s, const char *path)
-{
-    assert_true(vfs_faulty_exists(world_host_disk(s->host), path));
-    vfs_faulty_replace(world_host_disk(s->host), path, SLICE_NULL);
 }
 
 // ---- local retention ------------------------------------------------------------------------------------
@@ -377,126 +267,6 @@ static void lost_files_do_not_move_the_log_start(void **state)
     assert_true(tier_head().start == 0 && tier_log_start() == 0 && tier_local_start() == 8);
     assert_int_equal(plog_epoch_of(replica(s)->log, 1), 0);
     assert_int_equal(plog_start_after_epoch(replica(s)->log, 0), 2);
-}
-
-static void the_only_replica_leaves_a_damaged_segment_to_the_store(void **state)
-{
-    tier_start(0, "kraft.log.scrub.interval.ms=5000\n", "");
-    produce_and_settle(7);
-    assert_int_equal(
-        vfs_faulty_corrupt(world_host_disk(tier_leader()->host), DIR "/00000000000000000002.log", 100, 1), 0);
-    tier_run(TIER_SETTLE_MS);
-    assert_true(tier_local_start() == 4 && tier_log_start() == 0);
-    assert_false(plog_is_damaged(replica(tier_leader())->log));
-    check_readable(0, 7);
-}
-
-// The history that is rebuilt around the damage lets the second epoch begin too late.
-static void the_epochs_of_a_damaged_segment_come_from_the_store(void **state)
-{
-    tier_start(0, "kraft.log.scrub.interval.ms=5000\n", "");
-    produce_and_settle(2);
-    struct sim_node *s = tier_leader();
-    stop(s);
-    start(s);
-    produce_and_settle(5);
-    leader_epoch second = plog_epoch_of(replica(s)->log, 2);
-    assert_true(second > plog_epoch_of(replica(s)->log, 1));
-    stop(s);
-    remove_file(s, DIR "/leader-epoch-checkpoint");
-    assert_int_equal(vfs_faulty_corrupt(world_host_disk(s->host), DIR "/00000000000000000002.log", 100, 1),
-                     0);
-    start(s);
-    tier_run(TIER_SETTLE_MS);
-    assert_true(tier_local_start() == 4 && tier_log_start() == 0);
-    assert_int_equal(plog_epoch_of(replica(s)->log, 1), 0);
-    assert_int_equal(plog_epoch_of(replica(s)->log, 2), second);
-}
-
-// Without the snapshots behind the damaged batch, the next start replays the log and skips that batch.
-static void restart_with_hidden_batch(struct sim_node *s, const char *segment, uint64_t position)
-{
-    stop(s);
-    char path[64];
-    for (int offset = 3; offset < 10; offset++) {
-        (void)snprintf(path, sizeof path, DIR "/%020d.snapshot", offset);
-        if (vfs_faulty_exists(world_host_disk(s->host), path))
-            remove_file(s, path);
-    }
-    assert_int_equal(vfs_faulty_corrupt(world_host_disk(s->host), segment, position, 1), 0);
-    start(s);
-    tier_run(TIER_SETTLE_MS);
-}
-
-// The damaged range has the only batch of one producer, and the marker of another.
-static void the_producers_of_a_damaged_segment_come_from_the_store(void **state)
-{
-    tier_start(0, "", "");
-    tier_produce(1);
-    tier_produce_in_transaction(PRODUCER, 0);
-    tier_produce_idempotent(PRODUCER + 1, 0);
-    tier_end_transaction(PRODUCER, false);
-    produce_and_settle(5);
-    struct sim_node *s = tier_leader();
-    restart_with_hidden_batch(s, DIR "/00000000000000000002.log", 100);
-    for (int round = 0; round < 2; round++) {
-        check_readable(0, 9);
-        struct partition_log *log = replica(s)->log;
-        assert_int_equal(local_start(s), 5);
-        assert_int_equal(plog_end_offset(log), 9); // no second marker
-        assert_int_equal(producer_states_first_open(plog_producers(log)), -1);
-        assert_non_null(producer_states_find(plog_producers(log), PRODUCER + 1));
-        crash(s, true);
-        start(s);
-    }
-}
-
-// The store's segments end at 1, 3 and 5, and those of the only replica at 2 and 4.
-static struct sim_node *start_with_other_boundaries(void)
-{
-    tier_start(2, "kraft.remote.log.upload.interval.ms=10000", "");
-    produce_and_settle(1);
-    produce_and_settle(2);
-    tier_produce_idempotent(PRODUCER, 0);
-    produce_and_settle(1);
-    assert_true(tier_segments()[2].base == 3 && tier_segments()[2].end == 5);
-    struct sim_node *s = a_follower();
-    reassign(s->id, -1);
-    return s;
-}
-
-static void the_producers_are_replayed_up_to_the_middle_of_a_remote_segment(void **state)
-{
-    struct sim_node *s = start_with_other_boundaries();
-    restart_with_hidden_batch(s, DIR "/00000000000000000002.log", 600);
-    assert_int_equal(local_start(s), 4);
-    assert_non_null(producer_states_find(plog_producers(replica(s)->log), PRODUCER));
-}
-
-static void a_full_disk_does_not_keep_a_segment_that_hides_producers(void **state)
-{
-    struct sim_node *s = start_with_other_boundaries();
-    bucket.down = true;
-    restart_with_hidden_batch(s, DIR "/00000000000000000002.log", 600);
-    assert_int_equal(local_start(s), 0);
-    vfs_faulty_set_capacity(world_host_disk(s->host), 1);
-    bucket.down = false;
-    tier_run(TIER_SETTLE_MS);
-    assert_int_equal(local_start(s), 4);
-}
-
-// Waiting would bring nothing back, and would fill the disk.
-static void a_damaged_segment_goes_although_the_store_has_lost_its_producers(void **state)
-{
-    struct sim_node *s = start_with_other_boundaries();
-    char key[REMOTE_KEY_BYTES];
-    (void)remote_key(&tier_segments()[2].ref, 0, REMOTE_SEGMENT, key);
-    for (unsigned i = 0; i < bucket.count; i++)
-        if (strcmp(bucket.objects[i].key, key) == 0)
-            ((uint8_t *)(uintptr_t)bucket.objects[i].bytes.data)[100] ^= 1;
-    restart_with_hidden_batch(s, DIR "/00000000000000000002.log", 600);
-    assert_int_equal(local_start(s), 4);
-    assert_null(producer_states_find(plog_producers(replica(s)->log), PRODUCER));
 }
 
 // ---- turning the tier off -------------------------------------------------------------------------------
@@ -980,12 +750,6 @@ TEST_GROUP("tier_replicas")
         TEST(a_periodic_checkpoint_during_a_deletion_leaves_no_gap),
         TEST(a_deletion_is_durable_once_the_tier_is_off),
         TEST(lost_files_do_not_move_the_log_start),
-        TEST(the_only_replica_leaves_a_damaged_segment_to_the_store),
-        TEST(the_epochs_of_a_damaged_segment_come_from_the_store),
-        TEST(the_producers_of_a_damaged_segment_come_from_the_store),
-        TEST(the_producers_are_replayed_up_to_the_middle_of_a_remote_segment),
-        TEST(a_full_disk_does_not_keep_a_segment_that_hides_producers),
-        TEST(a_damaged_segment_goes_although_the_store_has_lost_its_producers),
         TEST(every_replica_starts_locally_once_the_tier_is_off),
         TEST(local_retention_under_way_deletes_nothing_once_the_key_is_off),
         TEST(local_retention_under_way_deletes_nothing_once_the_head_is_off),
