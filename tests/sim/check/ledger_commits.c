@@ -71,9 +71,12 @@ static void follow(struct sim_ledger *l, const struct partition *leader)
         commit_up_to(l, p, leader);
 }
 
-// A follower that has not heard of a cut answers consumers from the history that the cut has ended.
+// An in-sync follower that has not heard of a cut answers consumers from the history that the cut has ended.
 static void note_follower(struct sim_ledger *l, const struct partition *follower)
 {
+    if (!follower->log || follower->deleted ||
+        !partition_state_in_isr(&follower->state, follower->state.self))
+        return;
     const struct ledger_partition *p = sim_ledger_find(l, follower->topic_id, follower->index);
     for (struct ledger_loss *loss = p ? p->losses : NULL; loss; loss = loss->next)
         if (follower->state.epoch < loss->epoch)
