@@ -31,13 +31,11 @@ struct plog_owner {
 bool plog_is_damaged(const struct partition_log *log);
 // Whether the producer state was built without the batches of a damaged range. Under the owner's lock.
 bool plog_damage_hides_producers(const struct partition_log *log);
-// The first segment with such a range.
+// Finds the first segment with such a range. False: there is none.
 struct plog_hiding_segment {
     log_offset base, end;
-    log_offset damaged; // its first damaged offset
 };
-bool plog_first_hiding_segment(const struct partition_log *log,
-                               struct plog_hiding_segment *out); // false: none
+bool plog_first_hiding_segment(const struct partition_log *log, struct plog_hiding_segment *out);
 // Copies up to `max` ranges in offset order and returns how many there are. Under the owner's lock.
 unsigned plog_damage_list(const struct partition_log *log, struct plog_damage *out, unsigned max);
 

@@ -21,8 +21,7 @@ bool plog_first_hiding_segment(const struct partition_log *log, struct plog_hidi
         const struct segment *s = log->loaded->segments[i];
         for (unsigned k = 0; k < s->damaged_ranges_count; k++) {
             if (s->damaged_ranges[k].skipped && s->damaged_ranges[k].to > plog_start_offset(log)) {
-                *out = (struct plog_hiding_segment){s->base, plog__segment_end(log, i),
-                                                    s->damaged_ranges[0].from};
+                *out = (struct plog_hiding_segment){s->base, plog__segment_end(log, i)};
                 return true;
             }
         }

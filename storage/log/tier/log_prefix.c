@@ -98,12 +98,13 @@ void plog__prefix_copy(struct partition_log *to, const struct partition_log *fro
     set_prefix(to, from->prefix->start, from->prefix->end, epochs);
 }
 
-// No lock. Retention writes this file in order to make room, so it may use the reserve.
-static int write_text(const struct partition_log *log, struct slice text, struct errmsg *msg)
+// No lock. Retention writes the file in order to make room, so it may use the reserve.
+static int replace_to_make_room(const struct partition_log *log, const char *name, struct slice bytes,
+                                struct errmsg *msg)
 {
-    int rc = plog__replace_file(log, REMOTE_PREFIX_NAME, text, true, msg);
+    int rc = plog__replace_file(log, name, bytes, true, msg);
     if (rc == ERR_NOSPACE && log_dir__give_reserve(log->dir))
-        rc = plog__replace_file(log, REMOTE_PREFIX_NAME, text, true, msg);
+        rc = plog__replace_file(log, name, bytes, true, msg);
     return rc;
 }
 
@@ -119,7 +120,7 @@ int plog__prefix_write(struct partition_log *log, struct mutex *lock, struct err
     log->prefix->epochs.dirty = false;
     if (lock)
         mutex_unlock(lock);
-    rc = write_text(log, strbuf_slice(&text), msg);
+    rc = replace_to_make_room(log, REMOTE_PREFIX_NAME, strbuf_slice(&text), msg);
     if (lock)
         mutex_lock(lock);
     strbuf_fini(&text);
@@ -184,21 +185,36 @@ int plog_prefix_extend(struct partition_log *log, log_offset log_start, log_offs
     return rc || offset <= plog_start_offset(log) ? rc : plog_advance_start(log, offset, msg);
 }
 
+// A replay that finds its snapshot damaged removes it, and goes on from nothing. That state would be worse
+// than the one which the log has.
 int plog_prefix_producers_at(struct partition_log *log, log_offset offset, struct producer_states *out,
                              struct errmsg *msg)
 {
     int rc = plog__need(log, msg);
-    return rc ? rc : plog__producers_at(log, offset, out, msg);
+    if (rc)
+        return rc;
+    unsigned snapshots = log->loaded->snapshots_count;
+    rc = plog__producers_at(log, offset, out, msg);
+    return rc == 0 && log->loaded->snapshots_count < snapshots
+               ? err_set(msg, ERR_CORRUPT, "a producer snapshot is damaged")
+               : rc;
 }
 
-// Retention needs this snapshot in order to make room, so it may use the reserve.
-static int write_snapshot(struct partition_log *log, log_offset offset, const struct producer_states *states,
-                          struct errmsg *msg)
+// The segments may go even if the disk refuses this file, so the former snapshot must outlast a failure.
+static int replace_snapshot(struct partition_log *log, log_offset offset,
+                            const struct producer_states *states, struct errmsg *msg)
 {
-    int rc = plog__snapshot_write(log, states, offset, msg);
-    if (rc == ERR_NOSPACE && log_dir__give_reserve(log->dir))
-        rc = plog__snapshot_write(log, states, offset, msg);
-    return rc ? rc : plog__write_recent_batches(log, states, msg);
+    char name[LAYOUT_PATH_BYTES];
+    (void)snprintf(name, sizeof name, "%020lld%s", (long long)offset, layout_suffix[LAYOUT_SNAPSHOT]);
+    uint8_t *bytes;
+    size_t len;
+    producer_states_encode(states, &bytes, &len);
+    int rc = replace_to_make_room(log, name, slice_of(bytes, len), msg);
+    mem_free(bytes);
+    if (rc)
+        return rc;
+    plog__snapshot_tried(log, offset, true);
+    return plog__write_recent_batches(log, states, msg);
 }
 
 // The damaged range stays until all this is synced, so after a crash the caller repeats it.
@@ -207,9 +223,8 @@ int plog_prefix_adopt_producers(struct partition_log *log, log_offset offset,
 {
     unsigned first = plog__segment_index(log, offset);
     MUST(first > 0 && log->loaded->segments[first]->base == offset);
-    log->loaded->segments[first - 1]->sides_unsynced |= SIDE_SNAPSHOTS;
     bool postponed;
-    int rc = write_snapshot(log, offset, states, msg);
+    int rc = replace_snapshot(log, offset, states, msg);
     if (rc == 0)
         rc = plog__rebuild_or_postpone(log, first, &postponed, msg);
     if (rc == 0)

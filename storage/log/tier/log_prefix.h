@@ -57,6 +57,7 @@ int plog_prefix_extend(struct partition_log *log, log_offset log_start, log_offs
 int plog_prefix_prepare(struct partition_log *log, log_offset log_start, log_offset offset,
                         struct mutex *lock, struct errmsg *msg);
 // Fills `out` with the producer state after the batches below `offset`. Under both of the owner's locks.
+// ERR_CORRUPT: the snapshot to begin with is damaged.
 int plog_prefix_producers_at(struct partition_log *log, log_offset offset, struct producer_states *out,
                              struct errmsg *msg);
 // Takes `states` as the producer state at `offset`, which is the base of a segment other than the first.

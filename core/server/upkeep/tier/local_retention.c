@@ -217,10 +217,13 @@ static log_offset begin_replay_locked(struct release *r, int *err)
     r->safe = hiding.base > r->from ? hiding.base : hiding.end;
     if (hiding.base > r->from)
         return -1;
+    // The whole segment is taken from the store, as far as it is there, since more of it may have rotted
+    // unseen.
+    log_offset from = r->head.start > hiding.base ? r->head.start : hiding.base;
     r->producers = producer_states_new();
-    *err = plog_prefix_producers_at(p->log, hiding.damaged, r->producers, r->why);
+    *err = plog_prefix_producers_at(p->log, from < hiding.end ? from : hiding.end, r->producers, r->why);
     partition_note_damage_locked(p);
-    return hiding.damaged;
+    return from;
 }
 
 // A commit removes the former manifest, so an object counts as lost only while the head stays the same.

@@ -115,6 +115,23 @@ static void a_full_disk_does_not_keep_a_segment_that_hides_producers(void **stat
     bucket.down = false;
     tier_run(TIER_SETTLE_MS);
     assert_int_equal(local_start(s), 4);
+    assert_true(vfs_faulty_exists(world_host_disk(s->host), DIR "/00000000000000000004.snapshot"));
+}
+
+static void a_damaged_snapshot_does_not_replace_the_producer_state(void **state)
+{
+    tier_start(0, "", "");
+    tier_produce_idempotent(PRODUCER, 0);
+    produce_and_settle(6);
+    struct sim_node *s = tier_leader();
+    bucket.down = true;
+    restart_with_hidden_batch(s, DIR "/00000000000000000002.log", 100);
+    assert_int_equal(
+        vfs_faulty_corrupt(world_host_disk(s->host), DIR "/00000000000000000002.snapshot", 20, 1), 0);
+    bucket.down = false;
+    tier_run(TIER_SETTLE_MS);
+    assert_int_equal(local_start(s), 4);
+    assert_non_null(producer_states_find(plog_producers(replica(s)->log), PRODUCER));
 }
 
 // Waiting would bring nothing back, and would fill the disk.
@@ -141,6 +158,7 @@ TEST_GROUP("tier_damage")
         TEST(the_producers_of_a_damaged_segment_come_from_the_store),
         TEST(the_producers_are_replayed_up_to_the_middle_of_a_remote_segment),
         TEST(a_full_disk_does_not_keep_a_segment_that_hides_producers),
+        TEST(a_damaged_snapshot_does_not_replace_the_producer_state),
         TEST(a_damaged_segment_goes_although_the_store_has_lost_its_producers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
