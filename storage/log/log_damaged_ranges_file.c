@@ -209,6 +209,25 @@ static bool covers_all(struct slice text, const struct log_loaded *l)
     return true;
 }
 
+static bool is_well_formed(struct slice text)
+{
+    bool is_good = text.len > 0 && text.data[text.len - 1] == '\n';
+    struct damaged_range range;
+    for (struct slice line; is_good && text_line(&text, &line);)
+        is_good = read_line(&line, &range);
+    return is_good;
+}
+
+// Only this file says that the producer state and the transaction indexes lack a range's batches. If the file
+// is damaged itself, a repair would leave them as they are, and committed records could pass for aborted
+// ones. So the load replays the whole log, as after a patch at its start, and that finds the ranges again.
+static void distrust_all(struct partition_log *log)
+{
+    log_offset base = log->loaded->segments[0]->base;
+    plog__damaged_range_patched(
+        log, &(struct damaged_range){.from = base, .to = base + 1, .undecided = base, .skipped = true});
+}
+
 static int find_stored(struct partition_log *log, struct errmsg *msg)
 {
     char *data = NULL;
@@ -228,6 +247,8 @@ static int find_stored(struct partition_log *log, struct errmsg *msg)
         drop_unnamed_ranges(slice_of(data, len), log, log->loaded->segments[i]);
     }
     restore_undecided(slice_of(data, len), log);
+    if (!is_well_formed(slice_of(data, len)))
+        distrust_all(log);
     log->loaded->has_new_damage = !covers_all(slice_of(data, len), log->loaded);
     mem_free(data);
     return rc;

@@ -450,8 +450,9 @@ static int aborted_in(struct replica *r, log_offset from, log_offset to)
 
 static void a_lost_abort_marker_never_exposes_its_records(void **state)
 {
-    for (int missing = 0; missing < 2; missing++) {
+    for (int shape = 0; shape < 3; shape++) {
         struct replica r;
+        bool missing = shape == 1, loses_list = shape == 2;
         init_with_abort(&r, missing);
         if (!missing) {
             flip(&r, 17, 65, 1);
@@ -465,6 +466,8 @@ static void a_lost_abort_marker_never_exposes_its_records(void **state)
             assert_int_equal(aborted_in(&r, 0, 28), 0);
             assert_int_equal(aborted_in(&r, 28, 32), -1);
             go_down(&r, STOPPED);
+            if (loses_list)
+                vfs_faulty_replace(r.store.disk, "/data/t-0/damaged-ranges", slice_of("\0\0\0\0", 4));
             come_up(&r, STOPPED);
         }
         patch_all(&r);
