@@ -145,7 +145,9 @@ def test_a_stop_under_load_is_clean(cluster):
 
 
 def test_a_single_node_serves_a_topic_as_soon_as_it_is_created(cluster):
-    node = cluster.single()
+    # An answer waits for its metadata for at most a tenth of the stall timeout. A busy machine can need more than the
+    # default of 3 s for these partitions, and the test would then measure its speed. The longer timeout leaves only the order.
+    node = cluster.single(extra={'kraft.log.dir.stall.timeout.ms': 600000})
     with wire.Client(node.port) as c:
         for i in range(10):
             kraft.admin(node.address, 'topics', 'create', '--topic', f'new-{i}', '--partitions', '9000')
