@@ -55,9 +55,11 @@ struct copy {
     enum copy_state state;
     uint64_t pass; // the last review that wanted it
     struct mirror_position at;
-    bool opened;             // `at` describes the log
-    uint32_t failures;       // in a row
-    uint32_t other_ids;      // Metadata requests in a row that were answered with another topic id
+    bool opened;         // `at` describes the log
+    uint32_t failures;   // in a row
+    uint32_t other_ids;  // answers in a row with another topic id: the first, and those of informants
+    broker_id informant; // of the source, to ask next if an answer is in doubt; or CLUSTER_ANY_BROKER
+    uint32_t informants_tried;
     struct node_timer timer; // ends HELD and DELAYED
     struct copy_task *task;  // while OPENING or ON_DISK
     struct list_node wait;   // while LOCATING: in a list of those that wait or were asked for
@@ -114,8 +116,6 @@ struct mirror_source {
     struct cluster_client *client;
     struct broker_request metadata;
     mono_us metadata_sent;
-    broker_id informant; // that the next Metadata request goes to, or CLUSTER_ANY_BROKER
-    uint32_t informants_tried;
     struct list locating, located; // copies that wait for Metadata, and that the request in flight is for
     bool refreshes;                // the next Metadata is for all copies
     struct list fetchers;

@@ -136,6 +136,7 @@ static void disconnect(struct mirror_source *source)
             c->start = 0;
             c->failures = 0;
             c->other_ids = 0;
+            c->informant = CLUSTER_ANY_BROKER;
         }
     }
     while (!list_is_empty(&source->fetchers))
@@ -176,7 +177,6 @@ static void review_source(struct mirror_service *s, const struct mirror *m)
     source->pinned = m->source_cluster.len > 0;
     source->keep = m->keep;
     source->round_trip = 0;
-    source->informant = CLUSTER_ANY_BROKER;
     source->client = cluster_client_open(s->home, m);
     throttle_set_rate(&source->throttle, m->throttle > 0 ? m->throttle : INT64_MAX);
 }
@@ -220,6 +220,7 @@ static struct copy *new_copy(struct mirror_service *s, struct mirror_source *sou
                        .topic = slice_dup_str(topic_name(t)),
                        .epoch = topic_partition(t, index)->epoch,
                        .at = {.source_epoch = -1, .source_end = -1, .began = origin->created},
+                       .informant = CLUSTER_ANY_BROKER,
                        .fork.offset = -1};
     (void)hmap_put(&s->copies, partition_key_bytes(&c->key), c);
     if (source && !uuid_is_zero(origin->source_id))

@@ -74,10 +74,36 @@ static void place(struct mirror_source *s, struct copy *c,
     }
 }
 
+// A deposed leader that is cut off from its cluster goes on naming itself. So while a leader ends below its
+// copy, or a topic has another id, the brokers are asked in turn. Each copy keeps its own turn: the requests
+// of other copies would use up a common one, and this copy might hear the same outdated broker every time.
+static broker_id choose_informant(struct mirror_source *s)
+{
+    LIST_FOR_EACH(node, &s->locating)
+    {
+        const struct copy *c = waiting(node);
+        if ((c->at.shorter_since != 0 || c->other_ids > 0) && c->informant != CLUSTER_ANY_BROKER)
+            return c->informant;
+    }
+    return CLUSTER_ANY_BROKER;
+}
+
+// Returns whether the answer is that of the copy's informant. The next broker then takes its place.
+static bool end_turn(struct copy *c, broker_id asked, const struct kp_metadata_response *r)
+{
+    bool has_informant = c->informant != CLUSTER_ANY_BROKER;
+    if (has_informant && c->informant != asked)
+        return false;
+    broker_id next =
+        r->brokers_count > 0 ? r->brokers[c->informants_tried++ % (uint32_t)r->brokers_count].node_id : -1;
+    c->informant = next >= 0 ? next : CLUSTER_ANY_BROKER;
+    return has_informant;
+}
+
 // A broker of the source may be behind. So a missing topic stops nothing, and another topic of that name does
-// so only once all `brokers` have had their turn to name the right one.
-static void read_topic(struct mirror_source *s, const struct kp_metadata_response_metadata_response_topic *t,
-                       int32_t brokers)
+// so only once all brokers have had two turns to name the right one.
+static void read_topic(struct mirror_source *s, broker_id asked, const struct kp_metadata_response *r,
+                       const struct kp_metadata_response_metadata_response_topic *t)
 {
     const struct image_topic *own =
         slice_is_null(t->name) ? NULL : image_topic_named(s->service->image, t->name);
@@ -88,12 +114,13 @@ static void read_topic(struct mirror_source *s, const struct kp_metadata_respons
         bool is_in_doubt = c->state == COPY_FETCHING && is_recreated(c, t->topic_id);
         if (c->state != COPY_LOCATING && !is_in_doubt)
             continue;
+        bool counts = end_turn(c, asked, r) || c->other_ids == 0;
         if (t->error_code != KE_NONE)
             copy__retry(c, t->error_code == KE_UNKNOWN_TOPIC_OR_PARTITION ? "the source has no such topic"
                                                                           : kafka_error_name(t->error_code));
         else if (!is_recreated(c, t->topic_id))
             c->other_ids = 0;
-        else if (++c->other_ids < 2 * (int64_t)brokers)
+        else if (!counts || c->other_ids++ < 2 * (int64_t)r->brokers_count)
             copy__retry(c, MIRROR_RECREATED ", unless one of its brokers is behind");
         else
             copy__stop(c, MIRROR_RECREATED MIRROR_ADVICE_ANEW);
@@ -109,35 +136,17 @@ static void read_topic(struct mirror_source *s, const struct kp_metadata_respons
     }
 }
 
-// A deposed leader that is cut off from its cluster goes on naming itself. So while a leader ends below its
-// copy, or a topic has another id, the brokers are asked in turn.
-static broker_id choose_informant(struct mirror_source *s, const struct kp_metadata_response *r)
-{
-    if (!r || r->brokers_count == 0)
-        return CLUSTER_ANY_BROKER;
-    LIST_FOR_EACH(node, &s->located)
-    {
-        if (waiting(node)->at.shorter_since != 0 || waiting(node)->other_ids > 0) {
-            broker_id id = r->brokers[s->informants_tried++ % (uint32_t)r->brokers_count].node_id;
-            return id >= 0 ? id : CLUSTER_ANY_BROKER;
-        }
-    }
-    return CLUSTER_ANY_BROKER;
-}
-
 static void metadata_done(struct broker_request *call, const struct broker_response *response)
 {
     struct mirror_source *s = LIST_ENTRY(call, struct mirror_source, metadata);
     const struct kp_metadata_response *r = response->message;
     struct errmsg buffer;
-    if (!r)
-        list_splice_tail(&s->located, &s->locating);
-    if (!list_is_empty(&s->located)) // a mere refresh takes no broker's turn
-        s->informant = choose_informant(s, r);
     if (!r) {
+        list_splice_tail(&s->located, &s->locating);
         LIST_FOR_EACH(node, &s->located)
         {
             waiting(node)->other_ids = 0; // the broker that knows better may be this one
+            waiting(node)->informant = CLUSTER_ANY_BROKER;
         }
         retry_all(&s->located, cluster_client_explain(call, response, &buffer));
         return;
@@ -145,11 +154,12 @@ static void metadata_done(struct broker_request *call, const struct broker_respo
     mono_us took = node_now(s->service->loop) - s->metadata_sent + 1;
     if (s->round_trip == 0 || took < s->round_trip)
         s->round_trip = took;
+    broker_id asked = call->broker; // a copy may send the next request meanwhile
     for (int32_t i = 0; i < r->topics_count; i++)
-        read_topic(s, &r->topics[i], r->brokers_count);
+        read_topic(s, asked, r, &r->topics[i]);
     retry_all(&s->located, "the source has no such partition");
     if (!list_is_empty(&s->locating) && !broker_request_is_active(call)) {
-        call->broker = s->informant;
+        call->broker = choose_informant(s);
         cluster_client_send(s->client, call);
     }
 }
@@ -165,7 +175,7 @@ void source__locate(struct mirror_source *s, struct copy *c)
     s->metadata = (struct broker_request){.api = KP_API_METADATA,
                                           .version_min = SOURCE_METADATA_MIN,
                                           .version_max = KP_METADATA_REQUEST_MAX_VERSION,
-                                          .broker = c ? s->informant : CLUSTER_ANY_BROKER,
+                                          .broker = choose_informant(s),
                                           .build = build_metadata,
                                           .done = metadata_done};
     cluster_client_send(s->client, &s->metadata);
