@@ -307,8 +307,8 @@ PROBLEM(DEFAULTS_DIFFER, "defaults_differ", WARNING, "brokers",
     "{count} defaults of topics differ between the cluster and the brokers' files",
     "write the same value into the config file of every broker, and restart the brokers whose files you "
     "change. 'kraft-admin configs describe --broker {node}' shows the values that apply on that broker. If "
-    "the config files are equal already, set the value with kraft-admin configs alter --all-brokers. For a "
-    "time, give that command the key in milliseconds, such as log.retention.ms")
+    "the config files are equal already, set the value with kraft-admin configs alter --all-brokers. If "
+    "the value is a duration, use the key that counts milliseconds, such as log.retention.ms")
 PROBLEM(INTERNAL_TOPIC_POLICY, "internal_topic_policy", WARNING, "topics",
     "the configs of 1 internal topic delete state that is still in use",
     "the configs of {count} internal topics delete state that is still in use",
