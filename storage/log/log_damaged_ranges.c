@@ -176,6 +176,21 @@ bool plog__damaged_range_passed(struct damaged_range *range, struct producer_sta
     return range->undecided != was.undecided || range->skipped != was.skipped;
 }
 
+void plog__damage_find_undecided(struct partition_log *log, unsigned i)
+{
+    struct segment *s = log->loaded->segments[i];
+    log_offset last = -1;
+    for (unsigned k = 0; k < s->damaged_ranges_count; k++)
+        if (s->damaged_ranges[k].skipped && s->damaged_ranges[k].undecided < 0)
+            last = s->damaged_ranges[k].from;
+    if (last < 0)
+        return;
+    (void)plog__pass_damaged_ranges(log, i, last + 1, NULL);
+    for (unsigned k = 0; k < s->damaged_ranges_count; k++) // those that the replay has not reached
+        if (s->damaged_ranges[k].skipped && s->damaged_ranges[k].undecided < 0)
+            s->damaged_ranges[k].undecided = log->loaded->segments[0]->base;
+}
+
 void plog__damage_lost_markers(struct partition_log *log, unsigned i)
 {
     const struct log_loaded *l = log->loaded;

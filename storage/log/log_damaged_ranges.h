@@ -25,6 +25,9 @@ void plog__damage_changed(struct partition_log *log);
 // A replay with these `states` has come to the range, so the transactions that are open may have ended in it.
 // `kept`: the states outlive the replay. Returns whether the range has changed.
 bool plog__damaged_range_passed(struct damaged_range *range, struct producer_states *states, bool kept);
+// A skipped range of segment `i` has no `undecided` offset yet if the stored list had lost it. Finds that
+// offset. Slow.
+void plog__damage_find_undecided(struct partition_log *log, unsigned i);
 // A damaged range at the end of segment `i` may span segments whose transaction indexes are gone with them.
 // Finds out which transactions that leaves undecided. Slow.
 void plog__damage_lost_markers(struct partition_log *log, unsigned i);

@@ -167,7 +167,7 @@ static void restore_undecided(struct slice text, struct partition_log *log)
     for (struct damaged_range range; log->loaded->count && read_line(&text, &range);) {
         const struct segment *s = log->loaded->segments[plog__segment_index(log, range.from)];
         struct damaged_range *found = plog__damaged_range_from(s, range.from);
-        if (range.undecided < 0)
+        if (range.undecided < 0 && !range.skipped)
             continue;
         bool remains = found && found->from < range.to;
         if (remains) {
@@ -220,12 +220,13 @@ static bool is_well_formed(struct slice text)
 
 // Only this file says that the producer state and the transaction indexes lack a range's batches. If the file
 // is damaged itself, a repair would leave them as they are, and committed records could pass for aborted
-// ones. So the load replays the whole log, as after a patch at its start, and that finds the ranges again.
-static void distrust_all(struct partition_log *log)
+// ones. So a range that the file no longer names counts as skipped. The state is not rebuilt before the
+// repair, because it may still have the very batches that the log has lost.
+static void count_as_skipped(struct slice text, struct segment *s)
 {
-    log_offset base = log->loaded->segments[0]->base;
-    plog__damaged_range_patched(
-        log, &(struct damaged_range){.from = base, .to = base + 1, .undecided = base, .skipped = true});
+    for (unsigned k = 0; k < s->damaged_ranges_count; k++)
+        if (!covers(text, &s->damaged_ranges[k]))
+            s->damaged_ranges[k].skipped = true;
 }
 
 static int find_stored(struct partition_log *log, struct errmsg *msg)
@@ -239,16 +240,16 @@ static int find_stored(struct partition_log *log, struct errmsg *msg)
     for (struct damaged_range range; read_line(&text, &range);)
         if (range.to > log->loaded->stored.to)
             log->loaded->stored = range;
-    bool tail;
+    bool tail, is_complete = is_well_formed(slice_of(data, len));
     for (unsigned i = 0; i < log->loaded->count && rc == 0; i++) {
-        if (!names_segment(slice_of(data, len), log, i, &tail))
+        if (!names_segment(slice_of(data, len), log, i, &tail) && is_complete)
             continue;
         rc = find_ranges(log, i, tail, msg);
         drop_unnamed_ranges(slice_of(data, len), log, log->loaded->segments[i]);
+        if (!is_complete)
+            count_as_skipped(slice_of(data, len), log->loaded->segments[i]);
     }
     restore_undecided(slice_of(data, len), log);
-    if (!is_well_formed(slice_of(data, len)))
-        distrust_all(log);
     log->loaded->has_new_damage = !covers_all(slice_of(data, len), log->loaded);
     mem_free(data);
     return rc;

@@ -354,6 +354,12 @@ bool plog__producers_load(struct partition_log *log, log_offset offset);
 // Builds the producer state of the batches below `offset` in `out`. The log's own state stays as it is.
 int plog__producers_at(struct partition_log *log, log_offset offset, struct producer_states *out,
                        struct errmsg *msg);
+// The same, but ERR_CORRUPT if the snapshot to begin with is damaged. That snapshot stays where it is.
+int plog__producers_from_snapshot(struct partition_log *log, log_offset offset, struct producer_states *out,
+                                  struct errmsg *msg);
+// Replays segment `i` only to learn which transactions are open at its damaged ranges that begin below
+// `below`. The producer state and the transaction indexes stay as they are.
+int plog__pass_damaged_ranges(struct partition_log *log, unsigned i, log_offset below, struct errmsg *msg);
 // Makes the transaction index of segment `i` anew, and leaves the producer state alone.
 int plog__rebuild_aborted(struct partition_log *log, unsigned i, struct errmsg *msg);
 // Rebuilds the producer state, and the snapshots and transaction indexes from segment `first` on, whose

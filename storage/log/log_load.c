@@ -282,8 +282,10 @@ static void store_damage(const struct load *o)
 {
     struct partition_log *log = o->log;
     plog__damage_changed(log);
-    for (unsigned i = 0; plog_is_damaged(log) && i < log->loaded->count; i++)
+    for (unsigned i = 0; plog_is_damaged(log) && i < log->loaded->count; i++) {
+        plog__damage_find_undecided(log, i);
         plog__damage_lost_markers(log, i);
+    }
     if (o->had_damage || plog_is_damaged(log)) // if it fails, writing the checksums tries again
         (void)plog__damage_store(log, NULL);
 }

@@ -15,6 +15,7 @@ struct replay {
     log_offset from, upto;          // batches with base offsets in [from, upto) are still to be fed
     log_offset renew_from;          // segments from this base offset on get new transaction indexes
     bool renew_snapshots;           // and new snapshots at their ends
+    bool needs_snapshot;            // a damaged snapshot ends the replay, and is not removed
     bool damage_changed;            // since they were stored
 };
 
@@ -120,7 +121,7 @@ static bool recall_batches(struct replay *r, log_offset at)
     return true;
 }
 
-// ERR_NOTFOUND: this snapshot cannot be used. One that is damaged is removed.
+// ERR_NOTFOUND: this snapshot cannot be used. One that is damaged is removed, unless the replay needs it.
 static int load_snapshot(struct replay *r, log_offset at, struct errmsg *msg)
 {
     char name[LAYOUT_PATH_BYTES], *data;
@@ -133,6 +134,8 @@ static int load_snapshot(struct replay *r, log_offset at, struct errmsg *msg)
         mem_free(data);
     }
     if (rc == ERR_CORRUPT || rc == ERR_NOTFOUND) {
+        if (r->needs_snapshot)
+            return err_set(msg, ERR_CORRUPT, "a producer snapshot is damaged");
         (void)plog__snapshot_remove(r->log, at);
         return ERR_NOTFOUND;
     }
@@ -301,6 +304,22 @@ int plog__producers_at(struct partition_log *log, log_offset offset, struct prod
 {
     struct replay r = {.log = log, .states = out, .upto = offset, .renew_from = INT64_MAX};
     return replay(&r, offset, msg);
+}
+
+int plog__producers_from_snapshot(struct partition_log *log, log_offset offset, struct producer_states *out,
+                                  struct errmsg *msg)
+{
+    struct replay r = {
+        .log = log, .states = out, .upto = offset, .renew_from = INT64_MAX, .needs_snapshot = true};
+    return replay(&r, offset, msg);
+}
+
+int plog__pass_damaged_ranges(struct partition_log *log, unsigned i, log_offset below, struct errmsg *msg)
+{
+    struct replay r = {.log = log, .states = producer_states_new(), .upto = below, .renew_from = INT64_MAX};
+    int rc = replay(&r, log->loaded->segments[i]->base, msg);
+    producer_states_free(r.states);
+    return rc;
 }
 
 int plog__rebuild_aborted(struct partition_log *log, unsigned i, struct errmsg *msg)

@@ -83,8 +83,8 @@ BUGS = [
     # Syncs of partition logs and small files
     Bug('small-file-not-synced', 'storage/small_file.c', 'rc = fs->ops->sync(f);', 'rc = 0;', LOG),
     Bug('small-file-name-not-synced', 'storage/small_file.c', 'rc = fs->ops->sync_dir(fs, dir);', 'rc = 0;', LOG),
-    Bug('damaged-list-of-ranges-is-believed', 'storage/log/log_damaged_ranges_file.c', '!is_well_formed(slice_of(data, len))',
-        '!is_well_formed(slice_of(data, len)) && false', 'tests/unit/storage/test_storage patch'),
+    Bug('damaged-list-of-ranges-is-believed', 'storage/log/log_damaged_ranges_file.c', 'is_complete = is_well_formed(slice_of(data, len))',
+        'is_complete = is_well_formed(slice_of(data, len)) || true', 'tests/unit/storage/test_storage patch'),
     Bug('power-cut-undoes-a-truncation', 'storage/log/segment_reader.c', '&& !may_be_written_anew(r)', '&& (may_be_written_anew(r) || true)',
         'tests/unit/storage/test_storage blocks'),
     Bug('flush-skips-segment', 'storage/log/log_flush.c', 'if (s->synced < s->size || s->cut_unsynced) {', 'if (false) {', LOG),

@@ -185,19 +185,13 @@ int plog_prefix_extend(struct partition_log *log, log_offset log_start, log_offs
     return rc || offset <= plog_start_offset(log) ? rc : plog_advance_start(log, offset, msg);
 }
 
-// A replay that finds its snapshot damaged removes it, and goes on from nothing. That state would be worse
-// than the one which the log has.
+// Without its snapshot, a replay would go on from nothing. That state would be worse than the one which the
+// log has.
 int plog_prefix_producers_at(struct partition_log *log, log_offset offset, struct producer_states *out,
                              struct errmsg *msg)
 {
     int rc = plog__need(log, msg);
-    if (rc)
-        return rc;
-    unsigned snapshots = log->loaded->snapshots_count;
-    rc = plog__producers_at(log, offset, out, msg);
-    return rc == 0 && log->loaded->snapshots_count < snapshots
-               ? err_set(msg, ERR_CORRUPT, "a producer snapshot is damaged")
-               : rc;
+    return rc ? rc : plog__producers_from_snapshot(log, offset, out, msg);
 }
 
 // The segments may go even if the disk refuses this file, so the former snapshot must outlast a failure.

@@ -450,9 +450,9 @@ static int aborted_in(struct replica *r, log_offset from, log_offset to)
 
 static void a_lost_abort_marker_never_exposes_its_records(void **state)
 {
-    for (int shape = 0; shape < 3; shape++) {
+    for (int shape = 0; shape < 4; shape++) {
         struct replica r;
-        bool missing = shape == 1, loses_list = shape == 2;
+        bool missing = shape & 1, loses_list = shape & 2;
         init_with_abort(&r, missing);
         if (!missing) {
             flip(&r, 17, 65, 1);

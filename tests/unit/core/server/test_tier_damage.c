@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "storage/log/log_damage.h"
+#include "storage/log/tier/log_prefix.h"
 #include "tests/unit/core/server/tier_replica_fixture.h"
 #include "tests/unit/test_group.h"
 
@@ -128,6 +129,12 @@ static void a_damaged_snapshot_does_not_replace_the_producer_state(void **state)
     restart_with_hidden_batch(s, DIR "/00000000000000000002.log", 100);
     assert_int_equal(
         vfs_faulty_corrupt(world_host_disk(s->host), DIR "/00000000000000000002.snapshot", 20, 1), 0);
+    // An attempt may end before the segment goes, and the next one must find the snapshot damaged too.
+    for (int attempt = 0; attempt < 2; attempt++) {
+        struct producer_states *states = producer_states_new();
+        assert_int_equal(plog_prefix_producers_at(replica(s)->log, 2, states, NULL), ERR_CORRUPT);
+        producer_states_free(states);
+    }
     bucket.down = false;
     tier_run(TIER_SETTLE_MS);
     assert_int_equal(local_start(s), 4);
