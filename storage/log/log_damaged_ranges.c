@@ -146,7 +146,7 @@ void plog__damaged_range_remove(struct partition_log *log, struct segment *s,
 void plog__damaged_range_patched(struct partition_log *log, const struct damaged_range *range)
 {
     struct damaged_range *patched = &log->loaded->patched;
-    if (range->undecided < 0)
+    if (range->undecided < 0 && !range->skipped)
         return;
     if (patched->to > 0)
         widen(patched, range);

@@ -316,7 +316,11 @@ int plog__producers_from_snapshot(struct partition_log *log, log_offset offset, 
 
 int plog__pass_damaged_ranges(struct partition_log *log, unsigned i, log_offset below, struct errmsg *msg)
 {
-    struct replay r = {.log = log, .states = producer_states_new(), .upto = below, .renew_from = INT64_MAX};
+    struct replay r = {.log = log,
+                       .states = producer_states_new(),
+                       .upto = below,
+                       .renew_from = INT64_MAX,
+                       .needs_snapshot = true};
     int rc = replay(&r, log->loaded->segments[i]->base, msg);
     producer_states_free(r.states);
     return rc;
