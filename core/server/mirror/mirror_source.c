@@ -74,6 +74,11 @@ static void place(struct mirror_source *s, struct copy *c,
     }
 }
 
+static bool needs_informant(const struct copy *c)
+{
+    return (c->at.shorter_since != 0 || c->other_ids > 0) && c->informant != CLUSTER_ANY_BROKER;
+}
+
 // A deposed leader that is cut off from its cluster goes on naming itself. So while a leader ends below its
 // copy, or a topic has another id, the brokers are asked in turn. Each copy keeps its own turn: the requests
 // of other copies would use up a common one, and this copy might hear the same outdated broker every time.
@@ -81,8 +86,14 @@ static broker_id choose_informant(struct mirror_source *s)
 {
     LIST_FOR_EACH(node, &s->locating)
     {
-        const struct copy *c = waiting(node);
-        if ((c->at.shorter_since != 0 || c->other_ids > 0) && c->informant != CLUSTER_ANY_BROKER)
+        if (needs_informant(waiting(node)))
+            return waiting(node)->informant;
+    }
+    // Copies that retry in step join the request of the first of them, and would never get their turn.
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&s->service->copies, &at)) != NULL;) {
+        const struct copy *c = slot->value;
+        if (c->source == s && c->state == COPY_DELAYED && needs_informant(c))
             return c->informant;
     }
     return CLUSTER_ANY_BROKER;
@@ -175,7 +186,7 @@ void source__locate(struct mirror_source *s, struct copy *c)
     s->metadata = (struct broker_request){.api = KP_API_METADATA,
                                           .version_min = SOURCE_METADATA_MIN,
                                           .version_max = KP_METADATA_REQUEST_MAX_VERSION,
-                                          .broker = choose_informant(s),
+                                          .broker = c ? choose_informant(s) : CLUSTER_ANY_BROKER,
                                           .build = build_metadata,
                                           .done = metadata_done};
     cluster_client_send(s->client, &s->metadata);

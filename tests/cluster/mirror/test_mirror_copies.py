@@ -220,6 +220,25 @@ def test_a_topic_that_is_created_again_stops_until_its_copy_is_deleted(east, wes
     assert west.values('again') == ['new', 'newer']
 
 
+@pytest.mark.parametrize('created_again', [0, 1])
+def test_a_topic_that_is_created_again_stops_beside_one_that_stays_deleted(east, west, created_again):
+    """Both copies retry in step, so the requests of the other one must reach the brokers that this one has yet to ask."""
+    name = f'in-step-{created_again}'
+    topics = f'{name}-a', f'{name}-b'
+    for topic in topics:
+        east.create_topic(topic, [[1]])
+        east.write(topic, b'old')
+    west.mirror(name, east)
+    for topic in topics:
+        wait_equal(east, west, topic)
+    with east.cut_off():
+        for topic in topics:
+            east.admin('topics', 'delete', topic)
+        east.create_topic(topics[created_again], [[1]])
+    assert 'created again' in west.wait_partition(name, topics[created_again], state='stopped')['reason']
+    assert [west.values(topic) for topic in topics] == [['old'], ['old']]
+
+
 def test_no_deleted_key_or_aborted_record_returns_after_a_purge_that_the_mirror_missed(east, west):
     east.create_topic('purge', [[1]], COMPACTED | {'delete.retention.ms': 0})
     producer = txn_wire.Producer(east.nodes, 'purge')
