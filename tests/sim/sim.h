@@ -301,6 +301,10 @@ struct sim_held {
 struct effort {
     mono_us since_us, last_us; // of the tries without progress
     mono_us named_us;          // when health last named a cause, or since_us
+    broker_id leader;          // of its partition, when it last had one
+    mono_us leads_since_us;    // when that leader was first seen; 0: none was
+    mono_us long_term_us;      // when it last had a leader that had led for OUTAGE_GRACE_US
+    mono_us failed_read_us;    // when its leader last knew of a failed read from the store
 };
 
 struct sim_note {

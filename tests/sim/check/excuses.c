@@ -382,6 +382,14 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .ends = "with that adoption",
             .row = "Damage makes a log look like",
         },
+    [EXCUSE_CHANGING_LEADERS] =
+        {
+            .name = "changing-leaders",
+            .cause = "reads from the store fail, and no broker leads the partition for five seconds in a row",
+            .scope = "that health does not name the failing reads",
+            .ends = "when a broker has led for five seconds",
+            .row = "Reads from the object store fail, while the partition's leader",
+        },
     [EXCUSE_AFTERMATH] =
         {
             .name = "aftermath",

@@ -9,6 +9,7 @@
 //     crash-is-no-loss       the death of a process alone leaves no possible loss in its logs
 #include "core/controller/loss/losses.h"
 #include "core/controller/restart_risk.h"
+#include "core/server/broker/broker.h"
 #include "core/server/health/node_problems.h"
 #include "storage/aside/cutoff.h"
 #include "storage/log/log_damage.h"
@@ -173,6 +174,34 @@ mono_us run_client_timeout_us(const struct run *r, int client)
     return has_library ? plan_request_timeout_ms(p->clients[client].library) * 1000ULL : 0;
 }
 
+static void look_at_leader(struct run *r, const struct sim_note *n)
+{
+    const struct image_topic *t =
+        n->topic ? image_topic_named(sim_committed(&r->sim), slice_str(n->topic)) : NULL;
+    const struct ledger_partition *p =
+        t ? sim_ledger_find(sim_checks_ledger(r->sim.checks), topic_id(t), n->partition) : NULL;
+    const struct partition *leader = p ? sim_leader_of(&r->sim, p) : NULL;
+    if (!leader)
+        return;
+    struct effort *e = n->effort;
+    mono_us now = world_now(r->sim.world);
+    if (e->leads_since_us == 0 || e->leader != leader->state.self)
+        e->leads_since_us = now;
+    e->leader = leader->state.self;
+    bool has_restarted = node_clock(leader->env->node) - leader->env->broker->started < OUTAGE_GRACE_US;
+    if (now - e->leads_since_us >= OUTAGE_GRACE_US && !has_restarted)
+        e->long_term_us = now;
+    if (leader->outages.remote.last != 0)
+        e->failed_read_us = now;
+}
+
+// A leader reports failing reads once they have lasted for OUTAGE_GRACE_US, and each leader counts from zero.
+static bool terms_were_too_short(struct run *r, const struct effort *e)
+{
+    return e->failed_read_us > e->named_us && e->long_term_us <= e->named_us &&
+           sim_excused(&r->sim, EXCUSE_CHANGING_LEADERS);
+}
+
 void run_truth_waiting(struct run *r, const struct sim_note *n)
 {
     mono_us now = world_now(r->sim.world);
@@ -186,9 +215,14 @@ void run_truth_waiting(struct run *r, const struct sim_note *n)
     if ((n->topic && is_stopped(r, n->topic, n->partition)) || needs_a_copy(r, n) ||
         depends_on_a_problem(r, n))
         n->effort->named_us = now;
+    look_at_leader(r, n);
     mono_us due = n->effort->named_us + run_client_timeout_us(r, n->client) + STUCK_US;
     if (now < due || run_was_blocked(r, n, due))
         return;
+    if (terms_were_too_short(r, n->effort)) {
+        n->effort->named_us = now;
+        return;
+    }
     char partition[48] = "";
     if (n->topic)
         (void)snprintf(partition, sizeof partition, " %s-%d", n->topic, n->partition);
