@@ -231,10 +231,11 @@ def test_a_topic_that_is_created_again_stops_beside_one_that_stays_deleted(east,
     west.mirror(name, east)
     for topic in topics:
         wait_equal(east, west, topic)
-    with east.cut_off():
-        for topic in topics:
-            east.admin('topics', 'delete', topic)
-        east.create_topic(topics[created_again], [[1]])
+    west[1].stop()  # so that both copies begin at the same time
+    for topic in topics:
+        east.admin('topics', 'delete', topic)
+    east.create_topic(topics[created_again], [[1]])
+    west[1].start()
     assert 'created again' in west.wait_partition(name, topics[created_again], state='stopped')['reason']
     assert [west.values(topic) for topic in topics] == [['old'], ['old']]
 
