@@ -170,3 +170,27 @@ int read_at(struct replica *r, log_offset offset, log_offset *next)
     plog_range_release(&range);
     return rc;
 }
+
+void init_with_abort(struct replica *r, bool flushed)
+{
+    struct batch_spec specs[BATCHES];
+    for (int i = 0, sequence = 0; i < BATCHES; i++) {
+        specs[i] = (struct batch_spec){.count = RECORDS};
+        if (i == 17 || i == BATCHES - 1)
+            specs[i] =
+                (struct batch_spec){.producer = 8, .transactional = true, .marker = true, .commit = i != 17};
+        else if (i >= 14)
+            specs[i] = (struct batch_spec){
+                .count = RECORDS, .producer = 8, .transactional = true, .sequence = RECORDS * sequence++};
+    }
+    replica_init(r, specs, flushed);
+}
+
+int aborted_in(struct replica *r, log_offset from, log_offset to)
+{
+    struct plog_aborted *list;
+    unsigned count;
+    int rc = plog_aborted_in(r->locks.log, from, to, &list, &count, NULL);
+    mem_free(list);
+    return rc ? -1 : (int)count;
+}

@@ -24,6 +24,8 @@ struct replica {
 };
 
 void replica_init(struct replica *r, const struct batch_spec *specs, bool flushed);
+// One producer. Batch 17 aborts the transaction of the batches 14 to 16, and the last one commits the others.
+void init_with_abort(struct replica *r, bool flushed);
 void replica_fini(struct replica *r);
 void go_down(struct replica *r, enum restart how);
 void come_up(struct replica *r, enum restart how);
@@ -39,5 +41,7 @@ int try_patch(struct replica *r, log_offset offset, int fetches);
 void patch_all(struct replica *r);
 void assert_whole(struct replica *r);
 int read_at(struct replica *r, log_offset offset, log_offset *next);
+// The number of aborted transactions with records in [from, to); -1 if the log refuses to tell.
+int aborted_in(struct replica *r, log_offset from, log_offset to);
 
 #endif

@@ -10,6 +10,7 @@ groups = [
   'compaction',
   'compaction_pairs',
   'damage',
+  'damaged_ranges_file',
   'directory_store',
   'epoch_cache',
   'failed_syncs',

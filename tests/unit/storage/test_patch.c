@@ -423,31 +423,6 @@ static void a_power_failure_at_any_call_of_a_patch_loses_nothing(void **state)
 }
 
 // ---- transactions -----------------------------------------------------------------------------------------
-// One producer. Batch 17 aborts the transaction of the batches 14 to 16, and the last one commits the others.
-static void init_with_abort(struct replica *r, bool flushed)
-{
-    struct batch_spec specs[BATCHES];
-    for (int i = 0, sequence = 0; i < BATCHES; i++) {
-        specs[i] = (struct batch_spec){.count = RECORDS};
-        if (i == 17 || i == BATCHES - 1)
-            specs[i] =
-                (struct batch_spec){.producer = 8, .transactional = true, .marker = true, .commit = i != 17};
-        else if (i >= 14)
-            specs[i] = (struct batch_spec){
-                .count = RECORDS, .producer = 8, .transactional = true, .sequence = RECORDS * sequence++};
-    }
-    replica_init(r, specs, flushed);
-}
-
-static int aborted_in(struct replica *r, log_offset from, log_offset to)
-{
-    struct plog_aborted *list;
-    unsigned count;
-    int rc = plog_aborted_in(r->locks.log, from, to, &list, &count, NULL);
-    mem_free(list);
-    return rc ? -1 : (int)count;
-}
-
 static void a_lost_abort_marker_never_exposes_its_records(void **state)
 {
     for (int shape = 0; shape < 4; shape++) {
