@@ -5,6 +5,7 @@
 #include "core/replica/partition_state.h"
 
 #define DISTANT_US 500      // over a shorter round trip, a second fetch would save less than it costs
+#define NEAR_DEPTH 2        // of a follower that syncs; a distant one has at least BURST + 1
 #define INTERVAL_US_MIN 250 // between answers: a distant follower gets no more of them than a near one
 #define BURST 4             // answers that may go at once; they make up for a timer that counts milliseconds
 #define SAMPLES_MIN 3       // one alone may be a hiccup of either node
@@ -64,6 +65,7 @@ static void resize_window(struct pipeline_follower *p, const struct kp_pipeline_
 void pipeline_follower_answered(struct pipeline_follower *p, const struct kp_pipeline_response *r,
                                 size_t bytes, size_t dropped_bytes, mono_us now)
 {
+    p->is_supported = true;
     p->read_bytes = r->sent_bytes;
     if (r->held_us <= HELD_US_MAX)
         sample_round_trip(p, r, now);
@@ -74,17 +76,33 @@ void pipeline_follower_answered(struct pipeline_follower *p, const struct kp_pip
     resize_window(p, r, (int64_t)bytes, is_late || dropped_bytes > bytes / 2);
 }
 
-struct kp_pipeline_request pipeline_follower_request(const struct pipeline_follower *p, mono_us now)
+struct kp_pipeline_request pipeline_follower_request(const struct pipeline_follower *p, bool syncs,
+                                                     mono_us now)
 {
     struct kp_pipeline_request r = {.sent_at = now, .read_bytes = p->read_bytes, .depth = 1};
-    if (p->samples < SAMPLES_MIN || p->round_trip < DISTANT_US || now >= p->busy_until)
-        return r;
-    mono_us interval = (p->round_trip / (PIPELINE_DEPTH_MAX - BURST)) + 1;
-    interval = interval > INTERVAL_US_MIN ? interval : INTERVAL_US_MIN;
-    r.depth = (uint32_t)((p->round_trip + interval - 1) / interval) + BURST;
-    r.interval_us = (uint32_t)(interval < INTERVAL_US_MAX ? interval : INTERVAL_US_MAX);
-    r.window_bytes = (uint32_t)(WINDOW_BYTES_MIN + p->window_bytes);
+    if (p->samples >= SAMPLES_MIN && p->round_trip >= DISTANT_US && now < p->busy_until) {
+        mono_us interval = (p->round_trip / (PIPELINE_DEPTH_MAX - BURST)) + 1;
+        interval = interval > INTERVAL_US_MIN ? interval : INTERVAL_US_MIN;
+        r.depth = (uint32_t)((p->round_trip + interval - 1) / interval) + BURST;
+        r.interval_us = (uint32_t)(interval < INTERVAL_US_MAX ? interval : INTERVAL_US_MAX);
+    } else if (syncs && p->is_supported) {
+        r.depth = NEAR_DEPTH;
+    }
+    if (r.depth > 1)
+        r.window_bytes = (uint32_t)(WINDOW_BYTES_MIN + p->window_bytes);
     return r;
+}
+
+unsigned pipeline_waiting_fetches(const struct kp_pipeline_request *r)
+{
+    return r->depth == NEAR_DEPTH ? 1 : r->depth;
+}
+
+// A near follower's next report of a sync tells the leader soon enough, unless the window is about to close.
+bool pipeline_follower_must_report(const struct pipeline_follower *p, const struct kp_pipeline_request *last)
+{
+    int64_t unreported = p->read_bytes > last->read_bytes ? p->read_bytes - last->read_bytes : 0;
+    return unreported > (last->depth == NEAR_DEPTH ? last->window_bytes / 2 : 0);
 }
 
 bool follower_cursor_ask(struct follower_cursor *c, log_offset log_end, uint64_t serial)

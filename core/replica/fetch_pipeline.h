@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Decides how a distant follower keeps several fetches in flight, and when its leader answers them. Pure.
+// Decides how a follower keeps several fetches in flight, and when its leader answers them. Pure.
 //
 // With one fetch in flight, a record that just misses a response waits a round trip for the next fetch and
 // another for its acknowledgement, and each round trip carries at most replica.fetch.max.bytes. So a distant
@@ -17,6 +17,9 @@
 // - The *depth* is the number of fetches that may wait. It follows the round trip, and is one for a near
 //   or idle follower, which then fetches as in Kafka. The leader spreads its answers, so that a burst of
 //   appends does not use up the fetches and leave none for the rest of the round trip.
+// - A near follower that syncs has a depth of two (synced_writes.h). It keeps one fetch waiting, and the
+// other
+//   place is for the fetch that reports a sync, so that the leader need not answer one to make room.
 // - The *window* limits the bytes that are on their way. It shrinks when they queue up on a narrow link.
 #ifndef KRAFT_REPLICA_FETCH_PIPELINE_H
 #define KRAFT_REPLICA_FETCH_PIPELINE_H
@@ -38,6 +41,7 @@ struct pipeline_follower {
     int64_t window_bytes; // beyond the least window
     int64_t read_bytes;   // `sent_bytes` of the last response
     mono_us busy_until;   // it has lately had records
+    bool is_supported;    // by the leader
     struct {
         mono_us began;      // with its first sample
         mono_us least;      // of its samples
@@ -51,8 +55,15 @@ mono_us pipeline_transit_us(const struct kp_pipeline_response *r, mono_us now);
 // A response has brought `bytes` of records, of which the follower had to drop `dropped_bytes`.
 void pipeline_follower_answered(struct pipeline_follower *p, const struct kp_pipeline_response *r,
                                 size_t bytes, size_t dropped_bytes, mono_us now);
-// What the link calls for. The caller sets the serial, and may lower the depth and the window.
-struct kp_pipeline_request pipeline_follower_request(const struct pipeline_follower *p, mono_us now);
+// What the link calls for, and the follower's syncs if it `syncs`. The caller sets the serial, and may lower
+// the depth and the window.
+struct kp_pipeline_request pipeline_follower_request(const struct pipeline_follower *p, bool syncs,
+                                                     mono_us now);
+// How many fetches a follower keeps in flight when it has nothing to report.
+unsigned pipeline_waiting_fetches(const struct kp_pipeline_request *r);
+// Whether the leader must hear at once what the follower has read since its last fetch, for the window's
+// sake.
+bool pipeline_follower_must_report(const struct pipeline_follower *p, const struct kp_pipeline_request *last);
 
 // What a follower knows of the leader's cursor for one partition.
 struct follower_cursor {

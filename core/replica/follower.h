@@ -7,6 +7,7 @@
 #include "core/base/slice.h"
 #include "core/base/types.h"
 #include "core/protocol/kraft_tags.h"
+#include "core/replica/divergence.h"
 #include "core/replica/tier/remote_fit.h"
 
 // As a follower's limit of bytes for a partition, it asks for no records, not even for the first batch. A
@@ -27,13 +28,14 @@ struct follower_position {
     leader_epoch last_epoch;     // newest epoch of its log; -1 none
     log_offset log_start;        // first offset of its log
     log_offset log_end;          // the fetch offset
+    struct epoch_end durable;    // where its synced records end; set only while a sync is due
     log_offset high_watermark;   // as far as it knows
     bool in_isr;                 // as far as it knows
     bool throttled;              // it is not in the ISR, and a throttle applies to it
     uint8_t throttle;            // which of the broker's, if so
     enum follower_need need;     // unless it is in the ISR
     int32_t record_bytes;        // the mean of its log for each offset; at least 1
-    bool synced;                 // each append must be durable before the next fetch reports it
+    bool synced;                 // each append must be durable before a fetch reports it
     bool all_remote;             // the store has all of its records, and its disk none
     bool is_from_backup;         // its topic is being restored, or was
     enum remote_restart restart; // whether it should continue at the remote end instead

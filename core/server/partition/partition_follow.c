@@ -86,7 +86,10 @@ static enum follow_result read_position(struct partition *p, struct follower_pos
         return FOLLOW_READY;
     log_offset synced = plog_durable_offset(p->log);
     bool is_due = plog_flush_due(p->log) || (synced < p->sync_below && synced < at->log_end);
-    return is_due ? FOLLOW_UNFLUSHED : FOLLOW_READY;
+    if (!is_due)
+        return FOLLOW_READY;
+    at->durable = (struct epoch_end){plog_epoch_of(p->log, synced - 1), synced};
+    return FOLLOW_UNFLUSHED;
 }
 
 enum follow_result partition_follow_position(struct partition *p, struct follower_position *at,

@@ -8,6 +8,7 @@
 #include "core/base/arrivals.h"
 #include "core/base/progress.h"
 #include "core/replica/restrictions.h"
+#include "core/replica/synced_writes.h"
 #include "core/server/partition/broker_env.h"
 #include "core/server/partition/outage.h"
 #include "core/server/partition/partition.h"
@@ -221,8 +222,10 @@ static inline const struct plog_verified *partition_read_verified(const struct p
 // The limit of the high watermark with flush.messages=1, so that consumers see only what the leader synced.
 static inline log_offset partition_unsynced_from(const struct partition *p)
 {
-    bool waits = p->rules->log->flush_messages == 1 && plog_is_loaded(p->log) && plog_flush_due(p->log);
-    return waits ? plog_durable_offset(p->log) : INT64_MAX;
+    if (!plog_is_loaded(p->log))
+        return INT64_MAX;
+    return synced_leader_limit(p->rules->log->flush_messages, plog_durable_offset(p->log),
+                               plog_end_offset(p->log));
 }
 
 // Asks for the sync that the high watermark waits for, where no producer does. So does the flusher's sweep.

@@ -62,7 +62,8 @@ void fetcher__back_off(struct fetcher *f, const char *reason)
 
 void fetcher__send(struct fetcher *f, int16_t api, int16_t version, struct rope *body)
 {
-    MUST(f->pending.count == 0 || (api == KP_API_FETCH && f->pending.depth > 1 && !f->pending.interrupted));
+    MUST(f->pending.count == 0 ||
+         (api == KP_API_FETCH && f->pending.plan.depth > 1 && !f->pending.interrupted));
     f->pending.outdated = f->pending.interrupted = false;
     f->pending.sent = node_now(f->loop);
     f->pending.api = api;
@@ -98,18 +99,21 @@ static bool forbids_pipeline(const struct fetcher *f)
            node_timer_running(&f->catch_up.rest);
 }
 
-// A busy synced partition is on the disk whenever the line is idle, so another lane could never take it, and
-// the pipeline would end for nothing again and again.
 static bool needs_idle_line(const struct fetcher *f)
 {
-    bool gives_away =
-        f->owner->has_surplus && f->kind != FETCHER_SYNCED && fetcher__has(f, FOLLOWED_FETCHING);
+    bool gives_away = f->owner->has_surplus && fetcher__has_fetched(f);
     return gives_away || asks_for_offsets(f) || fetcher__has(f, FOLLOWED_CROSSING);
+}
+
+// The partitions of a bulk fetcher may or may not sync. Those of a catch-up do not wait for their syncs.
+static bool syncs(const struct fetcher *f)
+{
+    return f->kind == FETCHER_SYNCED || f->kind == FETCHER_BULK;
 }
 
 static struct kp_pipeline_request plan_fetches(struct fetcher *f)
 {
-    struct kp_pipeline_request plan = pipeline_follower_request(&f->pipeline, node_now(f->loop));
+    struct kp_pipeline_request plan = pipeline_follower_request(&f->pipeline, syncs(f), node_now(f->loop));
     int32_t window = PIPELINE_WINDOW_BYTES_MAX;
     if (f->kind == FETCHER_CATCH_UP) {
         fetcher__plan_catch_up(f);
@@ -124,8 +128,8 @@ static struct kp_pipeline_request plan_fetches(struct fetcher *f)
 
 static bool lacks_fetches(const struct fetcher *f)
 {
-    return fetcher__is_pipelined(f) && f->pending.count < f->pending.depth && !needs_idle_line(f) &&
-           (fetcher__has(f, FOLLOWED_FETCHING) || fetcher__has(f, FOLLOWED_SYNCING));
+    return fetcher__is_pipelined(f) && f->pending.count < pipeline_waiting_fetches(&f->pending.plan) &&
+           !needs_idle_line(f) && fetcher__has_fetched(f);
 }
 
 static void send_fetches(struct fetcher *f)
@@ -148,14 +152,24 @@ static void advance_pipeline(struct fetcher *f)
     if (f->pending.interrupted)
         return;
     bool has_news = f->pending.outdated || !list_is_empty(&f->changed);
-    if (lacks_fetches(f) || (has_news && f->pending.count < 2 * f->pending.depth))
+    if (lacks_fetches(f) || (has_news && f->pending.count < 2 * f->pending.plan.depth))
         send_fetches(f);
     if (!f->pending.interrupted && (forbids_pipeline(f) || needs_idle_line(f)))
         interrupt_long_poll(f);
 }
 
+// A near follower's pipeline often runs out of fetches. The leader's cursors outlast that, so the partitions
+// that are syncing can stay in the session if the next fetch belongs to the pipeline too.
+static bool pipeline_goes_on(const struct fetcher *f)
+{
+    return f->pending.count == 0 && f->pending.plan.depth > 1 && syncs(f) && fetcher__has_fetched(f) &&
+           !forbids_pipeline(f) && !needs_idle_line(f);
+}
+
 void fetcher_advance(struct fetcher *f)
 {
+    if (pipeline_goes_on(f))
+        send_fetches(f);
     if (!fetcher__is_pipelined(f))
         fetcher__end_syncing(f);
     fetcher__start_flushes(f);

@@ -3,8 +3,9 @@
 // replica_fetchers.c.
 //
 // It lives on a data loop, and writes fetched batches straight from the receive buffer. It has one request in
-// flight, or a pipeline of fetches if the leader is distant (core/replica/fetch_pipeline.h). Whatever needs
-// the connection or the session for itself interrupts the fetches, and waits for their responses.
+// flight, or a pipeline of fetches (core/replica/fetch_pipeline.h) if the leader is distant or the partitions
+// sync their appends (core/replica/synced_writes.h). Whatever needs the connection or the session for itself
+// interrupts the fetches, and waits for their responses.
 //
 // Only FETCHING and SYNCING partitions are in the session, so one that waits never delays the others:
 //
@@ -20,8 +21,8 @@
 //   FETCHING --belongs to another kind--> CROSSING --no request names it--> REMOVED, and FETCHING there
 //
 // Fetchers come in sets on one loop, with one of each kind. Only those that have partitions connect. A set
-// runs one lane (fetcher_routes.h), and may give FETCHING partitions to another while no request is in
-// flight.
+// runs one lane (fetcher_routes.h), and may give the partitions of its sessions to another while no request
+// is in flight.
 #ifndef KRAFT_SERVER_FETCHER_H
 #define KRAFT_SERVER_FETCHER_H
 
@@ -35,7 +36,7 @@
 
 enum fetcher_kind {
     FETCHER_PLAIN,    // for the replicas that acknowledgements may wait for
-    FETCHER_SYNCED,   // the same with flush.messages=1; it syncs a response before it reports it
+    FETCHER_SYNCED,   // the same with flush.messages=1, whose syncs must not delay the others
     FETCHER_CATCH_UP, // for those outside the ISR and behind the high watermark, in small responses
     FETCHER_BULK,     // for topics that would make the responses of the first two slow
     FETCHER_KINDS
@@ -133,7 +134,6 @@ struct followed {
     bool held;                      // it is fetched without records, since others are in greater need
     bool behind;                    // of the leader's high watermark, or not known
     bool is_stale;                  // its last records took so long that it is behind again
-    bool got_much;                  // in the last response, so that its sync bypasses the journal
     uint8_t state;                  // enum followed_state
     uint8_t failures;               // in a row, in this epoch; saturates
     bool accepted;                  // the leader has answered without an error in this epoch
@@ -172,17 +172,17 @@ struct fetcher {
     int32_t session_epoch;                 // of the next fetch; 0 asks for a new session
     uint64_t serial;                       // of the last fetch
     struct {
-        unsigned count;             // of requests in flight
-        unsigned depth;             // as the last of them says; above 1 they are a pipeline
-        bool outdated;              // the leader should hear something that the last one did not say
-        bool interrupted;           // the leader was asked to answer them now
-        bool begins_session;        // it is a full fetch
-        int16_t api, version;       // of the requests
-        int32_t correlation;        // of the oldest; the others follow it
-        mono_us sent;               // the last one
-        mono_us since;              // the oldest was sent, or the last response came
-        int32_t wait_ms;            // Fetch: for which the leader may wait for records
-        enum followed_state asking; // ListOffsets: the state of the partitions it names
+        unsigned count;                  // of requests in flight
+        struct kp_pipeline_request plan; // in the last fetch; with a depth above 1 they are a pipeline
+        bool outdated;                   // the leader should hear something that the last one did not say
+        bool interrupted;                // the leader was asked to answer them now
+        bool begins_session;             // it is a full fetch
+        int16_t api, version;            // of the requests
+        int32_t correlation;             // of the oldest; the others follow it
+        mono_us sent;                    // the last one
+        mono_us since;                   // the oldest was sent, or the last response came
+        int32_t wait_ms;                 // Fetch: for which the leader may wait for records
+        enum followed_state asking;      // ListOffsets: the state of the partitions it names
     } pending;
     struct {
         mono_us took;    // since its request. In a pipeline: since the leader could have sent it
@@ -220,17 +220,16 @@ mono_us fetcher__round_trip_of_set(const struct fetcher *f); // its own may be t
 void fetcher_follow(struct fetcher *f, struct partition *p, leader_epoch epoch); // adds or updates
 void fetcher_unfollow(struct fetcher *f, const struct partition_key *key);
 struct fetcher *fetcher_of_set(struct fetcher *f, const struct partition_key *key); // its holder, or else `f`
-// Unfollows a FETCHING or CROSSING partition. The fetcher has no request in flight, which could still report
-// an older position to the leader.
+// Unfollows a FETCHING, SYNCING or CROSSING partition. The fetcher has no request in flight, which could
+// still report an older position to the leader.
 struct followed_luggage followed_leave(struct followed *e);
 void fetcher_take_over(struct fetcher *f, const struct followed_luggage *luggage); // with its reference
 void fetcher__find_misplaced(struct fetcher *f); // makes FETCHING partitions of another kind CROSSING
 void fetcher__cross(struct fetcher *f); // hands the CROSSING partitions to the fetchers of their kinds
 struct followed *fetcher__find(struct fetcher *f, struct uuid topic_id, partition_id index); // NULL: none
 void followed__act(struct followed *e, const struct follower_action *a, struct errmsg *why);
-void followed__resume(struct followed *e); // fetches from where the log ends now
-// A flush while SYNCING has made the log durable up to `at`.
-void followed__synced(struct followed *e, const struct follower_position *at);
+void followed__resume(struct followed *e);       // fetches from where the log ends now
+void followed__synced(struct followed *e);       // a flush while SYNCING has made more of the log durable
 void fetcher__end_syncing(struct fetcher *f);    // no pipeline is in flight
 void fetcher__mark_behind(struct fetcher *f);    // after a timeout
 void followed__report_start(struct followed *e); // has the next fetch name its saved log start
@@ -243,7 +242,8 @@ void followed__free(struct followed *e);
 // fetcher_disk.c: work that waits for the disk. These tasks end with followed__resume or followed__retry.
 bool followed__can_copy(const struct followed *e, const struct follower_action *a); // for start_blocking
 void followed__start_blocking(struct followed *e, const struct follower_action *a);
-void followed__want_flush(struct followed *e);
+void followed__want_flush(
+    struct followed *e); // of all that the log has; again after each append while SYNCING
 void fetcher__start_flushes(struct fetcher *f); // together, so that one group sync takes them all
 void fetcher__stop_awaiting(struct fetcher *f); // any of the present tasks
 void followed__start_tier_resync(struct followed *e);
@@ -280,7 +280,12 @@ static inline bool fetcher__has(const struct fetcher *f, enum followed_state sta
 
 static inline bool fetcher__is_pipelined(const struct fetcher *f)
 {
-    return f->pending.count > 0 && f->pending.depth > 1;
+    return f->pending.count > 0 && f->pending.plan.depth > 1;
+}
+
+static inline bool fetcher__has_fetched(const struct fetcher *f)
+{
+    return fetcher__has(f, FOLLOWED_FETCHING) || fetcher__has(f, FOLLOWED_SYNCING);
 }
 
 static inline bool followed__is_fetched(const struct followed *e)

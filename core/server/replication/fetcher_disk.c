@@ -11,7 +11,6 @@
 
 #define COPIED_BYTES_MAX (16U << 20) // of a fetcher's records that wait for new files, beyond one partition's
 #define DISK_WAIT_MS 200             // a Kafka leader's other partitions wait this long for a slow disk task
-#define SYNC_WAIT_MS 20              // and a synced fetcher's this long for a slow sync
 #define TIER_RESYNC_PAUSE_US 30000000 // before a follower that can do without the store tries it again
 
 // It may outlive its fetcher. The partition checks the epoch, so an abandoned task does no harm.
@@ -27,14 +26,15 @@ struct disk_task {
     struct list_node due_link;     // in the fetcher's `flushes_due`
     struct list_node awaited_link; // in its `awaited`
     struct partition_ack flush;    // waits for the flush
+    bool is_waiting;               // the partition has `flush`
     uint8_t records[];             // a copy, since the response is gone after the turn
 };
 
-static void await(struct disk_task *t, uint32_t ms)
+static void await(struct disk_task *t)
 {
     struct fetcher *f = t->owner->fetcher;
     if (list_is_empty(&f->awaited))
-        node_timer_start(f->loop, &f->disk_wait, ms);
+        node_timer_start(f->loop, &f->disk_wait, DISK_WAIT_MS);
     list_add_tail(&f->awaited, &t->awaited_link);
 }
 
@@ -51,7 +51,7 @@ static struct disk_task *task_new(struct followed *e, size_t records_bytes)
     struct disk_task *t = mem_alloc(sizeof *t + records_bytes);
     *t = (struct disk_task){.owner = e, .partition = partition_ref(e->partition)};
     if (e->fetcher->stock_leader)
-        await(t, DISK_WAIT_MS);
+        await(t);
     return t;
 }
 
@@ -86,7 +86,7 @@ static void task_finish(struct disk_task *t)
         if (t->failure.text[0])
             followed__retry(e, t->failure.text);
         else if (e->state == FOLLOWED_SYNCING)
-            followed__synced(e, &t->at);
+            followed__synced(e);
         else
             followed__resume(e);
         fetcher_advance(e->fetcher);
@@ -221,22 +221,21 @@ static void flush_done(struct waiter *w)
     task_finish(t);
 }
 
-// A fetch that did not wait would have to drop the partition from the session, and be interrupted for it.
-// That is cheap beside the sync of a large write, during which the other partitions should be copied. A
-// pipeline waits for no sync.
+// A partition that goes on appending has something to report as soon as any of its new records is durable.
 void followed__want_flush(struct followed *e)
 {
-    struct disk_task *t = e->task = task_new(e, 0);
-    t->at = e->at;
-    t->waiter = (struct waiter){.home = &e->fetcher->home->data->woken, .wake = flush_done};
-    t->flush = (struct partition_ack){.waiter = &t->waiter,
-                                      .partition = t->partition,
-                                      .last_offset = e->at.log_end - 1,
-                                      .epoch = e->at.epoch};
-    list_add_tail(&e->fetcher->flushes_due, &t->due_link);
-    if (e->fetcher->kind == FETCHER_SYNCED && e->state == FOLLOWED_ON_DISK && !e->got_much &&
-        !list_is_linked(&t->awaited_link))
-        await(t, SYNC_WAIT_MS);
+    struct disk_task *t = e->task;
+    if (t == NULL) {
+        t = e->task = task_new(e, 0);
+        t->waiter = (struct waiter){.home = &e->fetcher->home->data->woken, .wake = flush_done};
+        t->flush = (struct partition_ack){.waiter = &t->waiter,
+                                          .partition = t->partition,
+                                          .last_offset = e->state == FOLLOWED_SYNCING ? e->synced.offset
+                                                                                      : e->at.log_end - 1,
+                                          .epoch = e->at.epoch};
+    }
+    if (!list_is_linked(&t->due_link))
+        list_add_tail(&e->fetcher->flushes_due, &t->due_link);
 }
 
 void fetcher__start_flushes(struct fetcher *f)
@@ -244,8 +243,11 @@ void fetcher__start_flushes(struct fetcher *f)
     struct wake_list wl = {.count = 0};
     while (!list_is_empty(&f->flushes_due)) {
         struct disk_task *t = LIST_ENTRY(list_pop(&f->flushes_due), struct disk_task, due_link);
-        if (!partition_await_flush(t->partition, &t->flush))
+        if (t->is_waiting)
+            partition_want_flush(t->partition);
+        else if (!partition_await_flush(t->partition, &t->flush))
             waiter_push(&t->waiter, &wl);
+        t->is_waiting = true;
     }
     wake_list_send(&wl);
 }

@@ -66,7 +66,7 @@ void fetcher__send_list_offsets(struct fetcher *f)
     request.timeout_ms = STORE_WAIT_MS;
     request.topics = arena_alloc(&f->arena, f->count * sizeof *request.topics);
     f->pending.asking = asking(f);
-    f->pending.depth = 1;
+    f->pending.plan.depth = 1;
     LIST_FOR_EACH(node, &f->in_state[f->pending.asking])
     {
         add_partition(f, &request, LIST_ENTRY(node, struct followed, link));

@@ -16,7 +16,6 @@
 #include "core/server/broker/data_plane.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/replicas/replica_manager.h"
-#include "storage/journal/log_journal.h"
 #include "storage/dir/log_dir.h"
 
 #define IDLE_LOG_BYTES (16 << 10) // a usual batch
@@ -137,9 +136,18 @@ static void resync_from_tier(struct followed *e)
     followed__start_tier_resync(e);
 }
 
-static void start_flush(struct followed *e, enum followed_state state)
+static void flush_on_disk(struct followed *e)
 {
-    enter(e, state);
+    enter(e, FOLLOWED_ON_DISK);
+    followed__want_flush(e);
+}
+
+static void keep_syncing(struct followed *e)
+{
+    if (e->state != FOLLOWED_SYNCING)
+        enter(e, FOLLOWED_SYNCING);
+    if (synced_follower_report(&e->synced, &e->at))
+        mark_changed(e);
     followed__want_flush(e);
 }
 
@@ -149,11 +157,11 @@ static bool needs_tier_resync(const struct followed *e)
            (e->at.restart == REMOTE_RESTART_PREFERRED && node_now(e->fetcher->loop) >= e->tier_resync_after);
 }
 
-// Without a pipeline, the next fetch would bring the same records again if it named an earlier position. So
-// there a partition leaves the session while it flushes. In a pipeline that would drop all that is on its
-// way.
+// core/replica/synced_writes.h has the three ways in which a partition goes on while a sync is due.
 static void proceed(struct followed *e, enum follow_result result, const struct errmsg *why)
 {
+    if (result == FOLLOW_UNFLUSHED && catches_up(e) && synced_report_is_harmless(&e->at, e->leader_mark))
+        result = FOLLOW_READY;
     bool syncs = result == FOLLOW_UNFLUSHED && follower_cursor_is_at(&e->cursor, e->at.log_end);
     bool is_ready = result == FOLLOW_READY || syncs;
     if (is_ready && e->at.start_unchecked) {
@@ -173,10 +181,10 @@ static void proceed(struct followed *e, enum follow_result result, const struct 
             e->saved_start = e->at.log_start;
         if (!syncs)
             enter(e, FOLLOWED_FETCHING);
-        else if (e->task == NULL) // else the end of that flush begins the next
-            start_flush(e, FOLLOWED_SYNCING);
+        else
+            keep_syncing(e);
     } else if (result == FOLLOW_UNFLUSHED) {
-        start_flush(e, FOLLOWED_ON_DISK);
+        flush_on_disk(e);
     } else if (result == FOLLOW_FAILED) {
         followed__retry(e, why->text);
     } else {
@@ -196,10 +204,8 @@ void followed__resume(struct followed *e)
     go_on(e);
 }
 
-void followed__synced(struct followed *e, const struct follower_position *at)
+void followed__synced(struct followed *e)
 {
-    e->synced = (struct epoch_end){at->last_epoch, at->log_end};
-    mark_changed(e);
     go_on(e);
 }
 
@@ -314,7 +320,6 @@ static void change_log(struct followed *e, const struct follower_action *a, stru
     e->leader_mark = a->step == FOLLOWER_APPEND ? a->high_watermark : 0;
     e->behind = a->step != FOLLOWER_APPEND || e->at.log_end < a->high_watermark;
     e->is_stale = !catches_up(e) && a->records.len > 0 && fetcher__response_is_stale(e->fetcher);
-    e->got_much = a->records.len > JOURNAL_SYNC_BYTES_MAX;
     if (result == FOLLOW_READY || result == FOLLOW_UNFLUSHED)
         e->failures = 0;
     if (result == FOLLOW_WOULD_BLOCK && !followed__can_copy(e, a)) {
@@ -579,6 +584,7 @@ void fetcher_follow(struct fetcher *f, struct partition *p, leader_epoch epoch)
     partition_unref(e->partition);
     e->partition = partition_ref(p);
     e->at.epoch = epoch;
+    e->leader_mark = 0;
     e->failures = 0;
     e->accepted = false;
     e->behind = true;

@@ -174,7 +174,7 @@ void fetcher__send_fetch(struct fetcher *f, struct kp_pipeline_request pipeline)
     int err = kp_fetch_request_encode(&b.request, &body, version);
     MUST(err == 0);
     f->pending.wait_ms = b.request.max_wait_ms;
-    f->pending.depth = pipeline.depth;
+    f->pending.plan = pipeline;
     f->pending.begins_session = f->session_epoch == 0;
     if (f->session_epoch > 0)
         f->session_epoch = (f->session_epoch % INT32_MAX) + 1;
@@ -285,7 +285,6 @@ int fetcher__read_fetch(struct fetcher *f, struct kp_reader *body)
     if (f->pending.begins_session || response.session_id == 0)
         f->session_epoch = response.session_id == 0 ? 0 : 1;
     size_t bytes = record_bytes(&response);
-    f->pending.outdated |= bytes > 0; // the window opens only when the leader hears that they were read
     fetcher__review_catch_up(f, bytes);
     bool kinds_changed = fetcher__review_bulk(f, &response);
     mono_us began = node_clock(f->broker->node);
@@ -293,6 +292,7 @@ int fetcher__read_fetch(struct fetcher *f, struct kp_reader *body)
     fetcher__review_appends(f, bytes, node_clock(f->broker->node) - began);
     if (can_pipeline)
         pipeline_follower_answered(&f->pipeline, &pipeline, bytes, dropped, node_now(f->loop));
+    f->pending.outdated |= pipeline_follower_must_report(&f->pipeline, &f->pending.plan);
     if (kinds_changed)
         fetcher__find_misplaced(f);
     return 0;

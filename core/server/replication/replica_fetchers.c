@@ -196,8 +196,9 @@ static void hand_over_locked(struct lane *lane, struct fetcher *f)
     MUST_HOLD(&lane->loop->all->lock);
     struct replica_fetchers *all = lane->loop->all;
     for (size_t surplus = fetcher_routes_surplus(&all->routes, lane->id);
-         surplus > 0 && fetcher__has(f, FOLLOWED_FETCHING); surplus--) {
-        struct followed *e = LIST_ENTRY(f->in_state[FOLLOWED_FETCHING].head.prev, struct followed, link);
+         surplus > 0 && fetcher__has_fetched(f); surplus--) {
+        enum followed_state state = fetcher__has(f, FOLLOWED_SYNCING) ? FOLLOWED_SYNCING : FOLLOWED_FETCHING;
+        struct followed *e = LIST_ENTRY(f->in_state[state].head.prev, struct followed, link);
         struct change c = {.key = e->key, .luggage = mem_alloc(sizeof *c.luggage)};
         *c.luggage = followed_leave(e);
         fetcher_routes_remove(&all->routes, &c.key);

@@ -39,7 +39,7 @@ static void trickle_for(int seconds, mono_us round_trip_us)
 
 static struct kp_pipeline_request request(void)
 {
-    return pipeline_follower_request(&follower, now);
+    return pipeline_follower_request(&follower, false, now);
 }
 
 static void a_near_follower_sends_one_fetch_at_a_time_however_long_they_are_held(void **unused)
