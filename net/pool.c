@@ -93,6 +93,12 @@ void node_pool_run(struct node_pool *p, struct node_job *j)
         node_stop(p->node, "cannot start a thread: %s", strerror(err));
 }
 
+void node_job_pause(struct node *n, mono_us us)
+{
+    struct timespec left = {.tv_sec = (time_t)(us / 1000000), .tv_nsec = (long)(us % 1000000 * 1000)};
+    (void)nanosleep(&left, NULL);
+}
+
 struct parallel_call {
     const char *name;
     void (*work)(void *data, unsigned index);

@@ -94,7 +94,8 @@ struct node_job {
 // Threads start at the first job. The jobs of a pool of one thread run in order.
 struct node_pool *node_pool_create(struct node *n, const char *name, unsigned threads); // any thread
 void node_pool_run(struct node_pool *pool,
-                   struct node_job *j); // any thread; `j` lives until done (or work) ran
+                   struct node_job *j);          // any thread; `j` lives until done (or work) ran
+void node_job_pause(struct node *n, mono_us us); // keeps the calling job's thread for that long
 // Calls `work` once for each index below `count` and returns when all calls have ended. Each has a thread of
 // its own if the system allows it, so none may wait for another. Never on a loop; `n` may be NULL.
 void node_run_parallel(struct node *n, const char *name, unsigned count,

@@ -20,6 +20,7 @@ enum pool_kind {
     POOL_SHORT,
     POOL_LONG,
     POOL_JOURNAL,
+    POOL_JOURNAL_FILE,
     POOL_FLUSH,
     POOL_SYNC_POINT,
     POOL_WRITE_BEHIND,

@@ -206,6 +206,8 @@ bool log_dir__has_room(struct log_dir *d, uint64_t bytes)
         atomic_store_explicit(&d->room_taken[i].value, 0, memory_order_relaxed);
     uint64_t available = 0, total = 0, room = 0;
     bool known = log_dir_space(d, &available, &total) == 0;
+    if (known)
+        atomic_store_explicit(&d->available_seen, available, memory_order_relaxed);
     if (available > d->keep_free_bytes)
         room = available - d->keep_free_bytes;
     // A quarter: others write there, too.
@@ -455,6 +457,7 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     d->offline = opts->offline;
     d->space_changed = opts->space_changed;
     d->set_aside = opts->set_aside;
+    d->run_parallel = opts->run_parallel;
     d->data = opts->data;
     d->reserve_bytes = opts->reserve_bytes;
     d->keep_free_bytes = opts->keep_free_bytes;

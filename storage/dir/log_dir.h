@@ -39,6 +39,9 @@ struct log_dir_options {
     void (*space_changed)(void *data, struct log_dir *dir);
     // Called when files that are not a log's own were in its place, and are now the stray `name`.
     void (*set_aside)(void *data, struct log_dir *dir, const char *name, const char *reason);
+    // Calls `work` for each index below `count` at once, and waits for all calls. NULL: they take turns.
+    void (*run_parallel)(void *data, unsigned count, void (*work)(void *work_data, unsigned index),
+                         void *work_data);
     void *data;
 };
 // ERR_LOCKED: another process uses it. A checkpoint file that cannot be read counts as empty and makes the

@@ -50,6 +50,8 @@ struct log_dir {
     void (*offline)(void *data, struct log_dir *dir, const char *reason);
     void (*space_changed)(void *data, struct log_dir *dir);
     void (*set_aside)(void *data, struct log_dir *dir, const char *name, const char *reason);
+    void (*run_parallel)(void *data, unsigned count, void (*work)(void *work_data, unsigned index),
+                         void *work_data);
     void *data;
     struct mutex mutex;              // around the lists and maps below
     struct list logs;                // open logs
@@ -88,6 +90,7 @@ struct log_dir {
     uint64_t keep_free_bytes;              // free space that appends leave; 0 no limit
     _Atomic uint64_t kept_bytes;           // of its kept logs (kept_room.h)
     _Atomic uint64_t evictable_bytes;      // of those on its file system, less what may always stay
+    _Atomic uint64_t available_seen;       // free bytes, when an append or the journal last looked
     _Atomic int64_t room;                  // bytes that may be appended before the file system is asked again
     _Atomic int64_t room_lump;             // how much of it a loop takes ahead
     struct slot_counter room_taken[THREAD_SLOTS]; // what each thread slot has taken from `room` and not used

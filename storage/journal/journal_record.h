@@ -33,7 +33,7 @@
 
 #define JOURNAL_BLOCK_BYTES 4096U // the header has one; writes are whole ones
 #define JOURNAL_RECORD_HEADER_BYTES 40U
-#define JOURNAL_RECORD_BYTES_MAX (1U << 20)
+#define JOURNAL_RECORD_BYTES_MAX (4U << 20) // a group that exceeds it needs a second sync
 #define JOURNAL_ENTRY_HEADER_BYTES 30U
 
 struct journal_header {

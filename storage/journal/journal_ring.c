@@ -10,6 +10,7 @@
 
 // Beside what the owner keeps spare: an empty record that moves the tail, and the rest of its block.
 #define SLACK_BYTES (2ULL * JOURNAL_BLOCK_BYTES)
+#define TOUCH_BYTES (256U << 10) // one operation of a cloud volume, and 2 ms of its bandwidth
 
 static uint64_t round_down(uint64_t n, uint64_t unit)
 {
@@ -26,23 +27,25 @@ static size_t buffer_bytes(const struct journal_ring *r)
     return r->header.ring_bytes < JOURNAL_RECORD_BYTES_MAX ? r->header.ring_bytes : JOURNAL_RECORD_BYTES_MAX;
 }
 
-static int fill(struct journal_ring *r)
+// A file system that cannot reserve space goes without.
+static int lay_out(struct journal_ring *r)
 {
     const struct vfs_ops *ops = r->file->fs->ops;
     uint64_t size = JOURNAL_BLOCK_BYTES + r->header.ring_bytes;
-    int rc = 0;
-    memset(r->buffer, 0, buffer_bytes(r));
-    for (uint64_t pos = 0; pos < size && rc == 0; pos += buffer_bytes(r)) {
-        size_t len = size - pos < buffer_bytes(r) ? size - pos : buffer_bytes(r);
-        rc = ops->pwritev(r->file, &(struct iovec){r->buffer, len}, 1, pos);
-    }
+    int rc = ops->allocate(r->file, 0, size);
+    if (rc == 0 || rc == ERR_UNSUPPORTED)
+        rc = ops->truncate(r->file, size);
     if (rc == 0)
         rc = ops->sync(r->file);
     journal_header_encode(r->header, r->buffer); // last, so that a crash leaves no header on half a file
     if (rc == 0)
         rc = ops->pwritev(r->file, &(struct iovec){r->buffer, JOURNAL_BLOCK_BYTES}, 1, 0);
-    memset(r->buffer, 0, JOURNAL_BLOCK_BYTES);
     return rc ? rc : ops->sync(r->file);
+}
+
+static uint64_t end_of_lap(const struct journal_ring *r, uint64_t pos)
+{
+    return round_down(pos, r->header.ring_bytes) + r->header.ring_bytes;
 }
 
 static void open_record(struct journal_ring *r, uint64_t pos)
@@ -51,12 +54,14 @@ static void open_record(struct journal_ring *r, uint64_t pos)
     r->added = pos + JOURNAL_RECORD_HEADER_BYTES;
 }
 
-int journal_ring_create(struct journal_ring *r, struct vfs *fs, const char *dir, struct journal_header header)
+int journal_ring_create(struct journal_ring *r, struct vfs *fs, const char *dir, struct journal_header header,
+                        uint64_t after)
 {
     char path[LAYOUT_PATH_BYTES];
     if (!layout_join(path, dir, JOURNAL_NAME))
         return ERR_TOO_LARGE;
-    *r = (struct journal_ring){.header = header, .head = header.ring_bytes, .tail = header.ring_bytes};
+    *r = (struct journal_ring){.header = header};
+    r->head = r->tail = end_of_lap(r, after);
     open_record(r, r->head);
     int rc = fs->ops->open(fs, path, VFS_WRITE | VFS_CREATE | VFS_TRUNCATE | VFS_DIRECT, &r->file, NULL);
     if (rc)
@@ -64,7 +69,7 @@ int journal_ring_create(struct journal_ring *r, struct vfs *fs, const char *dir,
     r->buffer = mem_aligned(JOURNAL_BLOCK_BYTES, buffer_bytes(r));
     struct vfs_stat st;
     r->inode = fs->ops->stat(fs, path, &st) == 0 ? st.inode : 0;
-    rc = fill(r);
+    rc = lay_out(r);
     if (rc == 0)
         rc = fs->ops->sync_dir(fs, dir);
     if (rc) {
@@ -76,31 +81,16 @@ int journal_ring_create(struct journal_ring *r, struct vfs *fs, const char *dir,
 
 void journal_ring_close(struct journal_ring *r)
 {
-    vfs_file_unref(r->file);
+    if (r->file)
+        vfs_file_unref(r->file);
     mem_free(r->buffer);
+    r->file = NULL;
+    r->buffer = NULL;
 }
 
 static bool leaves(const struct journal_ring *r, uint64_t end, uint64_t spare)
 {
     return end + spare + SLACK_BYTES <= r->tail + r->header.ring_bytes;
-}
-
-static uint64_t end_of_lap(const struct journal_ring *r, uint64_t pos)
-{
-    return round_down(pos, r->header.ring_bytes) + r->header.ring_bytes;
-}
-
-int journal_ring_renew(struct journal_ring *r, const char *dir)
-{
-    struct journal_ring fresh;
-    int rc = journal_ring_create(&fresh, r->file->fs, dir, r->header);
-    if (rc)
-        return rc;
-    fresh.head = fresh.tail = end_of_lap(r, r->open);
-    open_record(&fresh, fresh.head);
-    journal_ring_close(r);
-    *r = fresh;
-    return 0;
 }
 
 int journal_ring_reserve(struct journal_ring *r, size_t bytes, uint64_t spare, uint8_t **out)
@@ -120,6 +110,20 @@ int journal_ring_reserve(struct journal_ring *r, size_t bytes, uint64_t spare, u
     return 0;
 }
 
+// The first write to a reserved block changes the file's inode, which makes its sync several times as dear.
+// Filling the whole file in advance would keep a slow volume busy for seconds at each start. So a write that
+// enters untouched blocks goes on with zeros, and the next writes find their blocks ready. Returns its
+// length.
+static size_t touch_ahead(struct journal_ring *r, uint64_t at, size_t len)
+{
+    if (at + len <= r->touched)
+        return len;
+    uint64_t end = round_up(at + len, TOUCH_BYTES);
+    end = end < r->header.ring_bytes ? end : r->header.ring_bytes;
+    r->touched = end - at < buffer_bytes(r) ? end : at + buffer_bytes(r);
+    return r->touched - at;
+}
+
 int journal_ring_write(struct journal_ring *r, uint64_t tail)
 {
     uint64_t first = round_down(r->open, JOURNAL_BLOCK_BYTES);
@@ -133,6 +137,7 @@ int journal_ring_write(struct journal_ring *r, uint64_t tail)
                                     .entries = slice_of(at + JOURNAL_RECORD_HEADER_BYTES,
                                                         r->added - r->open - JOURNAL_RECORD_HEADER_BYTES)};
     journal_record_seal(&record, r->header.salt, at);
+    len = touch_ahead(r, first % r->header.ring_bytes, len);
     memset(r->buffer + used, 0, len - used);
     const struct vfs_ops *ops = r->file->fs->ops;
     int rc = ops->pwritev(r->file, &(struct iovec){r->buffer, len}, 1,

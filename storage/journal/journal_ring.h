@@ -17,14 +17,14 @@ struct journal_ring {
     uint64_t head;        // end of the last record that was written
     uint64_t tail;        // the tail in that record
     uint64_t open, added; // the open record's position and end
+    uint64_t touched;     // bytes at the beginning of the ring that have been written at least once
 };
 
-// Writes the whole file, so that no later write changes its inode. No file is left after an error. Slow.
-int journal_ring_create(struct journal_ring *r, struct vfs *fs, const char *dir,
-                        struct journal_header header);
-// Goes on in a new, empty file, at later positions. After an error the ring is as it was. Slow.
-int journal_ring_renew(struct journal_ring *r, const char *dir);
-void journal_ring_close(struct journal_ring *r);
+// Reserves the whole file, and writes only its header. The first record gets a position behind `after`. No
+// file is left after an error. Slow.
+int journal_ring_create(struct journal_ring *r, struct vfs *fs, const char *dir, struct journal_header header,
+                        uint64_t after);
+void journal_ring_close(struct journal_ring *r); // may be repeated
 
 // The place of an entry in the open record. ERR_AGAIN: write the record first. ERR_NOSPACE: less than `spare`
 // bytes would be left for later records. The entry counts only after journal_ring_add.

@@ -4,121 +4,14 @@
 // The ring keeps room for an invalidation of every log with entries, so no invalidation waits for a flush.
 #include "storage/journal/log_journal.h"
 
-#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "storage/journal/journal_ring.h"
-#include "storage/log/log_impl.h"
+#include "storage/journal/journal_impl.h"
 #include "storage/log/log_deleted_files.h"
-#include "storage/small_file.h"
 
 #define ENTRIES_IN_RING_MIN 8     // limits an entry in a small journal
 #define UNUSED_BYTES_MAX 512      // at the end of a lap, in front of an invalidation
 #define KEPT_BYTES_MAX (8U << 10) // beyond that, reading the segment costs little for each byte
-#define FREE_JOURNALS_MIN 2       // the disk must have room for this many
-
-struct log_journal {
-    uint64_t salt, ring_bytes; // the ring's
-    struct mutex lock;         // for `ring` and `owed`; held during a write
-    struct journal_ring ring;
-    uint64_t owed;                        // at least the bytes to invalidate each log that has entries
-    _Atomic uint64_t head, tail;          // the ring's, for other threads
-    _Atomic uint64_t written;             // the head, once there is a record; else 0
-    _Atomic uint64_t last_invalidation;   // position of the last record with an invalidation; 0 none
-    _Atomic uint64_t invalidation_synced; // the same, once record and sync checkpoint are durable
-    atomic_bool pinned;                   // a log with needed entries has gone, so no space is freed
-    bool lacks_file;                      // the file is lost, so no entries are taken; for the group sync
-};
-
-static struct log_journal *journal_of(const struct log_dir *d)
-{
-    return atomic_load(&d->journal);
-}
-
-// ---- the file ---------------------------------------------------------------------------------------------
-bool log_journal_exists(const struct log_dir *d)
-{
-    return journal_of(d) != NULL;
-}
-
-static bool has_room_for(struct log_dir *d, uint64_t bytes)
-{
-    uint64_t available = 0;
-    uint64_t total = 0;
-    return !log_dir_is_full(d) && (log_dir_room(d, &available, &total) != 0 ||
-                                   available >= d->keep_free_bytes + FREE_JOURNALS_MIN * bytes);
-}
-
-int log_journal_create(struct log_dir *d, uint64_t bytes, uint64_t salt, struct errmsg *msg)
-{
-    if (log_journal_exists(d))
-        return 0;
-    struct journal_header header = {salt | 1, (bytes / JOURNAL_BLOCK_BYTES - 1) * JOURNAL_BLOCK_BYTES};
-    struct journal_ring ring;
-    int rc = log_dir_is_offline(d) ? ERR_OFFLINE : 0;
-    if (rc == 0)
-        rc = has_room_for(d, bytes) ? journal_ring_create(&ring, d->fs, d->path, header) : ERR_NOSPACE;
-    if (rc) {
-        if (rc != ERR_NOSPACE && rc != ERR_BUSY)
-            log_dir_offline(d, "cannot create %s/" JOURNAL_NAME ": %s", d->path, err_text(rc));
-        return err_set(msg, rc, "cannot create %s/" JOURNAL_NAME ": %s", d->path, err_text(rc));
-    }
-    struct log_journal *j = mem_alloc(sizeof *j);
-    *j = (struct log_journal){.salt = header.salt,
-                              .ring_bytes = header.ring_bytes,
-                              .ring = ring,
-                              .head = ring.head,
-                              .tail = ring.tail};
-    mutex_init(&j->lock, LOCK_JOURNAL);
-    atomic_store(&d->journal, j);
-    return log_synced_sync(d, msg); // from now on, a start notices a missing journal
-}
-
-bool log_journal_check_file(struct log_dir *d)
-{
-    struct log_journal *j = journal_of(d);
-    char path[LAYOUT_PATH_BYTES];
-    struct vfs_stat st;
-    log_dir__path(d, JOURNAL_NAME, path);
-    int rc = d->fs->ops->stat(d->fs, path, &st);
-    bool is_other = rc == 0 && (st.size != JOURNAL_BLOCK_BYTES + j->ring.header.ring_bytes ||
-                                (j->ring.inode != 0 && st.inode != j->ring.inode));
-    if (rc == ERR_NOTFOUND || is_other) {
-        j->lacks_file = true;
-        atomic_store(&d->journal_was_damaged, true);
-    }
-    return !j->lacks_file;
-}
-
-bool log_journal_was_damaged(const struct log_dir *d)
-{
-    return atomic_load(&d->journal_was_damaged);
-}
-
-int log_journal__remove(struct log_dir *d, struct errmsg *msg)
-{
-    static const char *const names[] = {JOURNAL_NAME, JOURNAL_0_4_NAME, JOURNAL_0_4_README_NAME};
-    log_journal__close(d);
-    int rc = log_synced__forget_journal(d, msg); // first, or the missing journal would be damage
-    for (size_t i = 0; i < sizeof names / sizeof *names && rc == 0; i++) {
-        char path[LAYOUT_PATH_BYTES];
-        log_dir__path(d, names[i], path);
-        rc = small_file_remove(d->fs, path, msg);
-    }
-    if (rc == 0 && (rc = d->fs->ops->sync_dir(d->fs, d->path)) != 0)
-        (void)err_set(msg, rc, "cannot sync the directory %s: %s", d->path, err_text(rc));
-    return rc;
-}
-
-void log_journal__close(struct log_dir *d)
-{
-    struct log_journal *j = atomic_exchange(&d->journal, NULL);
-    if (j == NULL)
-        return;
-    journal_ring_close(&j->ring);
-    mutex_fini(&j->lock);
-    mem_free(j);
-}
 
 // ---- writing ----------------------------------------------------------------------------------------------
 // Under the journal's lock.
@@ -152,10 +45,12 @@ int log_journal_write(struct log_dir *d, struct errmsg *msg)
 
 struct journal_checkpoint log_journal__checkpoint(const struct log_dir *d)
 {
-    const struct log_journal *j = journal_of(d);
-    if (j == NULL)
+    enum journal_state state = log_journal_state(d);
+    if (state == JOURNAL_ABSENT || state == JOURNAL_DRAINED)
         return (struct journal_checkpoint){0};
-    return (struct journal_checkpoint){j->salt, atomic_load(&j->written), atomic_load(&j->last_invalidation)};
+    const struct log_journal *j = journal_of(d);
+    return (struct journal_checkpoint){atomic_load(&j->salt), atomic_load(&j->written),
+                                       atomic_load(&j->last_invalidation)};
 }
 
 // ---- one log ----------------------------------------------------------------------------------------------
@@ -190,10 +85,9 @@ log_offset log_journal__cap_start(const struct partition_log *log, log_offset st
 }
 
 // Whether a crash can do no more to the log than shorten it, and not to below its start.
-static bool may_sync(const struct partition_log *log, log_offset from)
+static bool may_sync(const struct partition_log *log)
 {
-    const struct segment *s = plog__active(log);
-    return s->base <= from && !s->cut_unsynced && !log->future && !log->no_producers &&
+    return !log->future && !log->no_producers &&
            atomic_load(&log->loaded->marks_changed) == log->loaded->marks_synced &&
            !uuid_is_zero(log->topic_id) && plog_start_offset(log) <= plog_recovery_point(log);
 }
@@ -219,45 +113,57 @@ void log_journal__appended(struct partition_log *log, const struct slice *batche
         memcpy(k->batches + k->len, batches[i].data, batches[i].len);
 }
 
-static bool read_batches(struct partition_log *log, uint64_t pos, uint8_t *to)
+// The batches of one segment that neither the disk nor the journal has.
+struct unsynced {
+    struct segment *segment;
+    log_offset from, end;
+    uint64_t pos; // of the first; they go on to the segment's end
+};
+
+static struct unsynced unsynced_in(const struct partition_log *log, unsigned i, log_offset from)
 {
-    struct segment *s = plog__active(log);
+    const struct journaled_offsets *o = &log->loaded->journaled;
+    struct segment *s = log->loaded->segments[i];
+    bool continues = o->end > plog_recovery_point(log) && o->segment == s->base;
+    return (struct unsynced){s, from, plog__segment_end(log, i), continues ? o->pos : s->synced};
+}
+
+static bool read_batches(struct partition_log *log, const struct unsynced *u, uint8_t *to)
+{
     const struct journal_kept *k = &log->loaded->kept;
-    struct plog_range range = {.pos = pos, .len = s->size - pos};
-    if (k->len >= range.len && k->generation == log->loaded->generation) {
+    struct plog_range range = {.pos = u->pos, .len = u->segment->size - u->pos};
+    if (u->end == plog_end_offset(log) && k->len >= range.len && k->generation == log->loaded->generation) {
         memcpy(to, k->batches + k->len - range.len, range.len);
         return true;
     }
-    if (plog__open(log, s, &range.file, NULL) != 0)
+    if (plog__open(log, u->segment, &range.file, NULL) != 0)
         return false;
     int rc = plog_range_copy(&range, to);
     plog_range_release(&range);
     return rc == 0;
 }
 
-static bool copy_batches(struct partition_log *log, log_offset from, uint64_t pos, uint8_t *to)
+static bool copy_batches(struct partition_log *log, const struct unsynced *u, uint8_t *to)
 {
     log_offset end = -1;
-    return read_batches(log, pos, to) &&
-           journal_batches_are_sound(slice_of(to, plog__active(log)->size - pos), &end) &&
-           batch_base_offset(to) == from && end == plog_end_offset(log);
+    return read_batches(log, u, to) &&
+           journal_batches_are_sound(slice_of(to, u->segment->size - u->pos), &end) &&
+           batch_base_offset(to) == u->from && end == u->end;
 }
 
 // Under the journal's lock.
-static enum journal_step add_entry(struct log_journal *j, struct partition_log *log, log_offset from,
-                                   uint64_t pos)
+static enum journal_step add_entry(struct log_journal *j, struct partition_log *log, const struct unsynced *u)
 {
-    const struct segment *s = plog__active(log);
     struct journal_entry e =
         entry_of(log, log->metadata == METADATA_UNSYNCED ? JOURNAL_FIRST_BATCHES : JOURNAL_BATCHES);
-    e.epoch_before = epoch_cache_at(&log->loaded->epochs, from - 1);
-    e.batches.len = s->size - pos;
+    e.epoch_before = epoch_cache_at(&log->loaded->epochs, u->from - 1);
+    e.batches.len = u->segment->size - u->pos;
     uint64_t owed = j->owed + (has_entries(j, log) ? 0 : invalidation_bytes(log));
     uint8_t *at;
     int rc = journal_ring_reserve(&j->ring, journal_entry_bytes(&e), owed + UNUSED_BYTES_MAX, &at);
     if (rc == ERR_AGAIN)
         return JOURNAL_WRITE_FIRST;
-    if (rc || !copy_batches(log, from, pos, journal_entry_encode(&e, at)))
+    if (rc || !copy_batches(log, u, journal_entry_encode(&e, at)))
         return JOURNAL_BYPASS;
     journal_ring_add(&j->ring, journal_entry_bytes(&e));
     j->owed = owed;
@@ -266,30 +172,50 @@ static enum journal_step add_entry(struct log_journal *j, struct partition_log *
     atomic_store(&log->journaled.last, j->ring.open);
     struct journaled_offsets *o = &log->loaded->journaled;
     *o = (struct journaled_offsets){
-        .end = plog_end_offset(log), .written = o->written, .segment = s->base, .pos = s->size};
+        .end = u->end, .written = o->written, .segment = u->segment->base, .pos = u->segment->size};
     return JOURNAL_ADDED;
 }
 
+// The bytes from offset `from` of segment `first` on; UINT64_MAX if only a flush can make them durable.
+static uint64_t bytes_to_add(const struct partition_log *log, unsigned first, log_offset from)
+{
+    uint64_t bytes = 0;
+    for (unsigned i = first; i < log->loaded->count && bytes <= JOURNAL_SYNC_BYTES_MAX; i++) {
+        struct unsynced u = unsynced_in(log, i, from);
+        if (u.segment->base > from || u.segment->cut_unsynced || (from < u.end && u.pos >= u.segment->size))
+            return UINT64_MAX;
+        bytes += u.segment->size - u.pos;
+        from = u.end;
+    }
+    return bytes;
+}
+
+// A roll may come between two syncs. Each segment then gets an entry, or the write would wait for a flush of
+// all that the closed segment has collected since the journal was last freed.
 static enum journal_step add_log(struct partition_log *log)
 {
-    const struct segment *s = plog__active(log);
-    if (s == NULL || log_dir_is_offline(log->dir))
+    if (plog__active(log) == NULL || log_dir_is_offline(log->dir))
         return JOURNAL_BYPASS;
-    const struct journaled_offsets *o = &log->loaded->journaled;
-    bool continues = o->end > plog_recovery_point(log);
-    log_offset from = continues ? o->end : plog_recovery_point(log);
+    log_offset journaled = log->loaded->journaled.end, flushed = plog_recovery_point(log);
+    log_offset from = journaled > flushed ? journaled : flushed;
     if (from >= plog_end_offset(log))
         return JOURNAL_ADDED;
-    uint64_t pos = continues && o->segment == s->base ? o->pos : s->synced;
-    if (!may_sync(log, from) || pos >= s->size || s->size - pos > JOURNAL_SYNC_BYTES_MAX)
+    unsigned i = plog__segment_index(log, from);
+    uint64_t bytes = bytes_to_add(log, i, from);
+    if (!may_sync(log) || bytes > JOURNAL_SYNC_BYTES_MAX)
         return JOURNAL_BYPASS;
+    enum journal_state state = log_journal_state(log->dir);
+    if (state != JOURNAL_OPEN)
+        return state == JOURNAL_ABSENT ? JOURNAL_MISSING : JOURNAL_BYPASS;
     struct log_journal *j = journal_of(log->dir);
-    if (j == NULL)
-        return JOURNAL_MISSING;
-    if (j->lacks_file || s->size - pos > j->ring.header.ring_bytes / ENTRIES_IN_RING_MIN)
-        return JOURNAL_BYPASS;
+    enum journal_step step =
+        bytes > j->ring.header.ring_bytes / ENTRIES_IN_RING_MIN ? JOURNAL_BYPASS : JOURNAL_ADDED;
     mutex_lock(&j->lock);
-    enum journal_step step = add_entry(j, log, from, pos);
+    for (; step == JOURNAL_ADDED && from < plog_end_offset(log); i++) {
+        struct unsynced u = unsynced_in(log, i, from);
+        step = add_entry(j, log, &u);
+        from = u.end;
+    }
     mutex_unlock(&j->lock);
     return step;
 }
@@ -329,7 +255,7 @@ void log_journal__flushed(struct partition_log *log, uint64_t began, bool covere
 }
 
 // The fallback is a sync of the file system, which needs neither space for side files nor a descriptor.
-int log_journal__flush(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
+int log_journal_flush(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
 {
     int rc = log_journal_is_needed_by(log) ? plog__flush_all(log, lock, msg) : 0;
     if ((rc != ERR_NOSPACE && rc != ERR_BUSY) || log_dir_sync_all(log->dir, NULL) != 0)
@@ -348,9 +274,11 @@ int log_journal__invalidate_later(struct partition_log *log, struct errmsg *msg)
         struct journal_entry e = entry_of(log, JOURNAL_INVALIDATION);
         uint8_t *at = NULL;
         mutex_lock(&j->lock);
-        while (rc == 0 && journal_ring_reserve(&j->ring, journal_entry_bytes(&e), 0, &at) == ERR_AGAIN)
+        bool is_due = has_entries(j, log); // the journal may have been drained during the wait for its lock
+        while (is_due && rc == 0 &&
+               journal_ring_reserve(&j->ring, journal_entry_bytes(&e), 0, &at) == ERR_AGAIN)
             rc = write_record(log->dir, j->ring.tail, msg);
-        if (rc == 0) {
+        if (is_due && rc == 0) {
             MUST(at != NULL);
             (void)journal_entry_encode(&e, at);
             journal_ring_add(&j->ring, journal_entry_bytes(&e));
@@ -392,45 +320,30 @@ void log_journal__detach(struct partition_log *log)
 // ---- freeing ----------------------------------------------------------------------------------------------
 void log_journal_fill(const struct log_dir *d, uint64_t *used, uint64_t *size)
 {
-    const struct log_journal *j = journal_of(d);
+    const struct log_journal *j = log_journal_exists(d) ? journal_of(d) : NULL;
     uint64_t tail = j ? atomic_load(&j->tail) : 0; // first, because both only rise
     *used = j ? atomic_load(&j->head) - tail : 0;
-    *size = j ? j->ring_bytes : 0;
+    *size = j ? atomic_load(&j->ring_bytes) : 0;
+    *used = *used < *size ? *used : *size; // a new file may have come in between
 }
 
 bool log_journal_is_filling(const struct log_dir *d)
 {
     struct log_journal *j = journal_of(d);
-    if (j == NULL || atomic_load(&j->pinned) || log_dir__has_failed(d))
+    if (log_journal_state(d) != JOURNAL_OPEN || atomic_load(&j->pinned) || log_dir__has_failed(d))
         return false;
     return atomic_load(&j->head) - atomic_load(&j->tail) + j->owed > j->ring.header.ring_bytes / 2;
 }
 
-// Replaces a lost file that no log needs. Without room the journal stays out of use.
-static int renew_file(struct log_dir *d, struct errmsg *msg)
-{
-    struct log_journal *j = journal_of(d);
-    char path[LAYOUT_PATH_BYTES];
-    log_dir__path(d, JOURNAL_NAME, path);
-    if (log_dir_is_offline(d) || !log_dir_is_mounted(d) || !has_room_for(d, j->ring.header.ring_bytes))
-        return 0;
-    mutex_lock(&j->lock);
-    int rc = journal_ring_renew(&j->ring, d->path);
-    if (rc == 0) {
-        j->owed = 0;
-        rc = write_record(d, j->ring.tail, msg); // or the file would end before its sync checkpoint
-    }
-    mutex_unlock(&j->lock);
-
-    j->lacks_file = rc != 0;
-    if (rc && rc != ERR_NOSPACE && rc != ERR_BUSY)
-        log_dir_offline(d, "cannot create %s: %s", path, err_text(rc));
-    return rc ? err_set(msg, rc, "cannot create %s: %s", path, err_text(rc)) : 0;
-}
-
 // The new tail is the oldest needed entry. Only the group sync adds entries, so no need arises meanwhile.
+//
+// A log that is truncated once the journal is drained writes no invalidation. A crash before the file is gone
+// must not replay its entries, so the last record of a drained journal frees all of them.
 int log_journal_review(struct log_dir *d, struct errmsg *msg)
 {
+    enum journal_state state = log_journal_state(d);
+    if (state != JOURNAL_OPEN && state != JOURNAL_DRAINING)
+        return 0;
     struct log_journal *j = journal_of(d);
     uint64_t tail = atomic_load(&j->head);
     bool is_needed = false;
@@ -447,16 +360,18 @@ int log_journal_review(struct log_dir *d, struct errmsg *msg)
         const struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
         owed += atomic_load(&log->journaled.last) >= tail ? invalidation_bytes(log) : 0;
     }
-    bool frees = tail > atomic_load(&j->tail) + JOURNAL_BLOCK_BYTES && !atomic_load(&j->pinned);
-    is_needed |= atomic_load(&j->pinned);
+    bool is_pinned = atomic_load(&j->pinned);
     mutex_unlock(&d->mutex);
-    if (j->lacks_file)
-        return is_needed ? 0 : renew_file(d, msg);
-    if (!frees)
+    bool ends = state == JOURNAL_DRAINING;
+    if (is_pinned || (ends ? is_needed : tail <= atomic_load(&j->tail) + JOURNAL_BLOCK_BYTES))
         return 0;
     mutex_lock(&j->lock);
-    int rc = write_record(d, tail, msg);
+    int rc = ends && journal_ring_has_entries(&j->ring) ? write_record(d, j->ring.tail, msg) : 0;
+    if (rc == 0)
+        rc = write_record(d, ends ? j->ring.head : tail, msg);
     j->owed = owed;
+    if (rc == 0 && ends)
+        atomic_store(&j->state, JOURNAL_DRAINED);
     mutex_unlock(&j->lock);
     return rc;
 }

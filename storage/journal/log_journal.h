@@ -12,18 +12,12 @@
 #ifndef KRAFT_STORAGE_LOG_JOURNAL_H
 #define KRAFT_STORAGE_LOG_JOURNAL_H
 
+#include "storage/journal/journal_life.h"
 #include "storage/layout.h"
 #include "storage/log/log.h"
 #include "storage/dir/log_synced.h"
 
-#define JOURNAL_BYTES_MIN (64U << 10)
-#define JOURNAL_BYTES_MAX (1U << 30)
 #define JOURNAL_SYNC_BYTES_MAX (256U << 10) // of one log: writing more twice costs more than a sync
-
-// Creates the journal, if there is none. `salt` is random. ERR_NOSPACE and ERR_BUSY leave the directory
-// without one; any other error takes it offline. Slow.
-int log_journal_create(struct log_dir *d, uint64_t bytes, uint64_t salt, struct errmsg *msg);
-bool log_journal_exists(const struct log_dir *d); // any thread
 
 enum journal_step {
     JOURNAL_ADDED,       // all of the log is durable after log_journal_write
@@ -44,14 +38,12 @@ void log_journal_fill(const struct log_dir *d, uint64_t *used, uint64_t *size);
 // Whether more than half of the journal is in use. A flush of the logs that rely on it frees that space.
 bool log_journal_is_filling(const struct log_dir *d);
 bool log_journal_is_needed_by(const struct partition_log *log); // no lock
-// Frees the entries that no log needs, by a record with the ring's new tail. Replaces a lost file. Slow.
+// Frees the entries that no log needs, by a record with the ring's new tail. That record also has what was
+// added since the last write. A draining journal that no log needs becomes drained. Slow.
 int log_journal_review(struct log_dir *d, struct errmsg *msg);
-
-// Whether the journal's file is still in place and whole. If not, the journal takes no entries until
-// log_journal_review has replaced the file. Call it at intervals. Slow.
-bool log_journal_check_file(struct log_dir *d);
-// Whether the file was lost since the directory was opened, or the replay has found damage. Any thread.
-bool log_journal_was_damaged(const struct log_dir *d);
+// Ends the reliance of a log on the journal, also on a full disk. `lock` is as in log_prepare.h, or NULL. Any
+// thread; slow.
+int log_journal_flush(struct partition_log *log, struct mutex *lock, struct errmsg *msg);
 
 // ---- inside storage/log and storage/journal ---------------------------------------------------------------
 // A log's entries. Positions are those of storage/journal/journal_record.h, and 0 stands for none.
@@ -81,12 +73,9 @@ struct journal_kept {
 void log_journal__appended(struct partition_log *log, const struct slice *batches, unsigned count,
                            size_t bytes);
 void log_journal__drop_kept(struct partition_log *log);
-uint64_t log_journal__position(const struct log_dir *d); // the ring's head; 0 without a journal
+uint64_t log_journal__position(const struct log_dir *d); // the ring's head; 0 before the first journal
 // Ends a flush that began at position `began`. `covered`: the flush took all the log's entries until then.
 void log_journal__flushed(struct partition_log *log, uint64_t began, bool covered);
-// Ends the reliance of a log on the journal, also on a full disk. `lock` is as in log_prepare.h, or NULL.
-// Slow.
-int log_journal__flush(struct partition_log *log, struct mutex *lock, struct errmsg *msg);
 // Durably invalidates the log's entries, whether or not it still needs them. Slow.
 int log_journal__invalidate(struct partition_log *log, struct errmsg *msg);
 // An invalidation in two steps, so that one write serves many logs. The second step needs no lock.
@@ -94,9 +83,6 @@ int log_journal__invalidate_later(struct partition_log *log, struct errmsg *msg)
 int log_journal__sync_invalidations(struct log_dir *d, struct errmsg *msg);
 void log_journal__detach(struct partition_log *log);
 
-// Removes the journal, also one of 0.4.0, once the segments have everything.
-int log_journal__remove(struct log_dir *d, struct errmsg *msg);
-void log_journal__close(struct log_dir *d);
 struct journal_checkpoint log_journal__checkpoint(const struct log_dir *d); // any thread
 
 #endif

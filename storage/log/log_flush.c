@@ -2,10 +2,10 @@
 // Making a log durable: what is dirty, syncing it without the lock, moving the recovery point.
 //
 // begin (lock): epoch file, transaction index and checksums are written if they are behind, handles of these,
-// of partition.metadata and of the oldest dirty segments taken. run (no lock): fdatasync of each; then the
-// directory if names changed. end (lock): if no truncation came in between, the segments' synced sizes and
-// the recovery point move. A failed sync takes the directory offline: the kernel may have thrown the pages
-// away.
+// of partition.metadata and of the oldest dirty segments taken. run (no lock): fdatasync of each, and of the
+// directory if names changed, all at once. end (lock): if no truncation came in between, the segments' synced
+// sizes and the recovery point move. A failed sync takes the directory offline: the kernel may have thrown
+// the pages away.
 #include <limits.h>
 #include "core/base/mem.h"
 #include "storage/log/log_impl.h"
@@ -179,22 +179,50 @@ int plog__sync(struct vfs_file *f)
     return rc == ERR_NOSPACE ? ERR_IO : rc;
 }
 
+// The syncs of a flush: its files, then the log's directory, then the log directory.
+struct syncs {
+    const struct plog_flush *flush;
+    int results[PLOG_FLUSH_FILES + 2];
+};
+
+static void run_sync(void *data, unsigned i)
+{
+    struct syncs *s = data;
+    const struct plog_flush *f = s->flush;
+    struct vfs *fs = log_dir_fs(f->log->dir);
+    if (i < f->count)
+        s->results[i] = plog__sync(f->files[i]);
+    else if (i == f->count)
+        s->results[i] = file_cache_sync_dir(f->log->dir->files, fs, f->sync_dir);
+    else
+        s->results[i] = file_cache_sync_dir(f->log->dir->files, fs, log_dir_path(f->log->dir));
+    if (i < f->count && s->results[i])
+        log_dir__note_failed_sync(f->log->dir);
+}
+
+// A new or rolled log has six or more things to sync, and a producer may wait for the last of them. Their
+// order promises nothing, since the kernel may write any of them earlier by itself. So they run at the same
+// time.
 int plog_flush_run(struct plog_flush *f, struct errmsg *msg)
 {
-    struct vfs *fs = log_dir_fs(f->log->dir);
-    for (unsigned i = 0; i < f->count && f->result == 0; i++) {
-        f->result = plog__sync(f->files[i]);
-        if (f->result) {
-            log_dir__note_failed_sync(f->log->dir);
+    if (f->result)
+        return f->result;
+    const struct log_dir *d = f->log->dir;
+    struct syncs s = {.flush = f};
+    unsigned count = f->count + (f->sync_dir ? 1U + f->sync_own_name : 0);
+    if (d->run_parallel)
+        d->run_parallel(d->data, count, run_sync, &s);
+    for (unsigned i = 0; i < count; i++) {
+        if (!d->run_parallel && f->result == 0)
+            run_sync(&s, i);
+        // A lack of descriptors or space must not hide an error that takes the directory offline.
+        if (s.results[i] == 0 || (f->result && f->result != ERR_BUSY && f->result != ERR_NOSPACE))
+            continue;
+        f->result = s.results[i];
+        if (i < f->count)
             (void)err_set(msg, f->result, "cannot sync %s-%d: %s", f->log->topic, (int)f->log->partition,
                           err_text(f->result));
-        }
-    }
-    if (f->result == 0 && f->sync_dir) {
-        f->result = file_cache_sync_dir(f->log->dir->files, fs, f->sync_dir);
-        if (f->result == 0 && f->sync_own_name)
-            f->result = file_cache_sync_dir(f->log->dir->files, fs, log_dir_path(f->log->dir));
-        if (f->result)
+        else
             (void)err_set(msg, f->result, "cannot sync the directory %s: %s", f->sync_dir,
                           err_text(f->result));
     }

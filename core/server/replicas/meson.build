@@ -11,6 +11,7 @@ server_sources += files(
   'replica_dismiss.c',
   'replica_flush.c',
   'replica_held.c',
+  'replica_journal.c',
   'replica_manager.c',
   'replica_open.c',
   'replica_placement.c',

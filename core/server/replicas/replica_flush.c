@@ -2,26 +2,22 @@
 // Syncs the files of a directory's logs: for the syncs that bypass the journal, and in the background.
 //
 // Lanes. Up to POOL_FLUSH_LANES jobs work on a queue of partitions with waiting appends. Each first starts
-// the writes of all of them, so that the disk sees them together, and then syncs one log's files.
+// the writes of all of them, so that the disk sees them together, and then syncs one log's files. The end of
+// a long queue would wait for many syncs in a row, so one lane takes all of that, and syncs the file system.
 //
 // Sweep. One more job flushes rolled segments, and asks for a sync of the logs whose flush.ms has passed.
-//
-// Freeing. Another flushes every log that relies on the journal. It syncs one file after another, on a few
-// threads, so that group syncs find a short queue at the disk. For thousands of logs that takes too long, and
-// it syncs the file system, which also writes what others have left in the page cache.
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
 #include "core/server/replicas/disk_stats.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/request/error_map.h"
-#include "storage/journal/log_journal.h"
 #include "storage/log/log_prepare.h"
 #include "storage/log/log_write_back.h"
 
-#define FREE_RETRY_US 1000000              // after a log could not be flushed
-#define LOGS_PER_THREAD 150                // more threads free it sooner, and slow the group syncs down
-#define JOURNAL_BYTES_PER_SYNC (32U << 10) // a smaller journal has no time for that many syncs
+#define LONG_QUEUE                                                                                           \
+    (2 * POOL_FLUSH_LANES)         // shorter ones are not worth syncing what other programs have written
+#define TOGETHER_RETRY_US 10000000 // after a sync of the file system has not served all its logs
 
 struct lane {
     struct node_job job;     // runs until both queues are empty
@@ -41,9 +37,8 @@ struct flusher {
     struct lane lanes[POOL_FLUSH_LANES];
     struct node_job sweep;
     atomic_uint sweeps_asked; // since the running sweep was started; 0: none runs
-    struct node_job freeing;
-    _Atomic mono_us free_from; // it does not begin again before
-    atomic_bool stopping;      // freeing ends early
+    mono_us together_from;    // the lanes do not sync the file system before; under the lock
+    atomic_bool stopping;     // a sync of the file system marks no more logs
 };
 
 // ---- one partition ----------------------------------------------------------------------------------------
@@ -75,6 +70,16 @@ static void note_flushed_locked(struct partition *p)
         p->behind.unwritten = 0;
 }
 
+// Ends the waits that a flush has served. A flush takes so many files and no more, so it returns whether
+// another is due.
+static bool end_flush_locked(struct partition *p, int err, struct wake_list *wl)
+{
+    MUST_HOLD(&p->lock);
+    note_flushed_locked(p);
+    bool more_wait = partition_flush_done_locked(p, flush_error(err), wl);
+    return err == 0 && (more_wait || (p->log != NULL && plog_flush_due(p->log)));
+}
+
 // Holds the I/O lock from the first of the three steps to the last.
 static int16_t flush(struct partition *p, bool rolled_only, struct wake_list *wl)
 {
@@ -93,13 +98,10 @@ static int16_t flush(struct partition *p, bool rolled_only, struct wake_list *wl
         mutex_lock(&p->lock);
         err = plog_flush_end(&f, NULL);
     }
-    note_flushed_locked(p);
-    bool more_wait = partition_flush_done_locked(p, flush_error(err), wl);
-    bool is_due = p->log != NULL && plog_flush_due(p->log);
+    bool is_due = end_flush_locked(p, err, wl);
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
-    // A flush takes so many files and no more: those whose records are not among them go on waiting.
-    if ((more_wait || is_due) && begun && err == 0)
+    if (is_due && begun)
         group_sync_want(p);
     return flush_error(err);
 }
@@ -128,6 +130,41 @@ int16_t replica_flush_partition(struct partition *p, struct wake_list *wl)
     return flush(p, false, wl);
 }
 
+// ---- many partitions --------------------------------------------------------------------------------------
+
+static bool mark(const struct flusher *f, struct partition *p)
+{
+    bool marked = true;
+    mutex_lock(&p->io_lock);
+    mutex_lock(&p->lock);
+    if (p->log != NULL && plog_dir(p->log) == f->dir) {
+        plog_prepare_flush(p->log, &p->lock);
+        marked = plog_flush_mark(p->log);
+    }
+    mutex_unlock(&p->lock);
+    mutex_unlock(&p->io_lock);
+    return marked;
+}
+
+bool flusher_flush_together(struct flusher *f, struct partition *const *partitions, size_t count)
+{
+    mutex_lock(&f->together);
+    bool marked_all = true;
+    for (size_t i = 0; i < count && !atomic_load(&f->stopping); i++)
+        marked_all &= mark(f, partitions[i]);
+    bool synced = !log_dir_is_offline(f->dir) && log_dir_sync_all(f->dir, NULL) == 0;
+    for (size_t i = 0; i < count; i++) {
+        struct partition *p = partitions[i];
+        mutex_lock(&p->lock);
+        if (p->log != NULL && plog_dir(p->log) == f->dir)
+            plog_flush_to_mark(p->log, synced);
+        note_flushed_locked(p);
+        mutex_unlock(&p->lock);
+    }
+    mutex_unlock(&f->together);
+    return marked_all && synced;
+}
+
 // ---- lanes ------------------------------------------------------------------------------------------------
 
 // Starts one more lane if there is work for it.
@@ -143,11 +180,14 @@ static void unlock_and_start(struct flusher *f)
         node_pool_run(f->pool, &idle->job);
 }
 
-void flusher_take(struct flusher *f, struct partition *p)
+void flusher_take(struct flusher *f, struct list *partitions, unsigned count)
 {
+    if (count == 0)
+        return;
     mutex_lock(&f->lock);
-    list_add_tail(&f->wanted, &p->flush_link);
-    if (++f->queued == 1) // otherwise a lane is coming already, and it starts the next one
+    list_splice_tail(&f->wanted, partitions);
+    f->queued += count;
+    if (f->queued == count) // otherwise a lane is coming already, and it starts the next one
         unlock_and_start(f);
     else
         mutex_unlock(&f->lock);
@@ -188,13 +228,52 @@ static void sync_next(struct flusher *f)
     mutex_lock(&f->lock);
 }
 
+static void end_together(struct partition *p)
+{
+    struct wake_list wl = {.count = 0};
+    mutex_lock(&p->lock);
+    bool is_due = end_flush_locked(p, is_offline(p) ? ERR_OFFLINE : 0, &wl);
+    mutex_unlock(&p->lock);
+    wake_list_send(&wl);
+    if (is_due)
+        group_sync_want(p);
+    group_sync_release(p);
+}
+
+// Called and returns with the flusher's lock held. After a failure, the partitions are flushed one by one.
+static void sync_queue(struct flusher *f)
+{
+    size_t count = f->queued;
+    struct partition **all = (struct partition **)mem_calloc(count, sizeof(void *));
+    list_splice_tail(&f->started, &f->wanted);
+    for (size_t i = 0; i < count; i++) {
+        all[i] = LIST_ENTRY(list_pop(&f->started), struct partition, flush_link);
+        all[i]->flushes_served = atomic_load(&all[i]->flushes_asked);
+    }
+    f->queued = 0;
+    mutex_unlock(&f->lock);
+    bool is_done = flusher_flush_together(f, all, count);
+    for (size_t i = 0; is_done && i < count; i++)
+        end_together(all[i]);
+    mutex_lock(&f->lock);
+    for (size_t i = 0; !is_done && i < count; i++, f->queued++)
+        list_add_tail(&f->wanted, &all[i]->flush_link);
+    if (!is_done)
+        f->together_from = node_clock(f->manager->env->node) + TOGETHER_RETRY_US;
+    mem_free((void *)all);
+}
+
 static void run_lane(struct node_job *j)
 {
     struct lane *lane = LIST_ENTRY(j, struct lane, job);
     struct flusher *f = lane->flusher;
     mutex_lock(&f->lock);
-    while (f->queued > 0)
-        sync_next(f);
+    while (f->queued > 0) {
+        if (f->queued > LONG_QUEUE && node_clock(f->manager->env->node) >= f->together_from)
+            sync_queue(f);
+        else
+            sync_next(f);
+    }
     lane->busy = false;
     mutex_unlock(&f->lock);
 }
@@ -245,112 +324,16 @@ void flusher_sweep(struct flusher *f)
         node_pool_run(f->pool, &f->sweep);
 }
 
-// ---- freeing the journal ----------------------------------------------------------------------------------
-
-static bool relies_on_journal(struct flusher *f, struct partition *p)
-{
-    if (atomic_load(&p->dir) != f->dir || atomic_load(&f->stopping))
-        return false;
-    mutex_lock(&p->lock);
-    bool relies = p->log != NULL && log_journal_is_needed_by(p->log);
-    mutex_unlock(&p->lock);
-    return relies;
-}
-
-// The partitions whose logs relied on the journal when a freeing began.
-struct relying {
-    struct flusher *flusher;
-    struct partition **partitions; // one reference each; mem_alloc
-    size_t count, capacity;
-    atomic_size_t next; // to be flushed
-};
-
-static void list_if_relying(void *data, struct partition *p)
-{
-    struct relying *r = data;
-    if (!relies_on_journal(r->flusher, p))
-        return;
-    if (r->count == r->capacity) {
-        r->capacity = 2 * r->capacity + 1;
-        r->partitions = (struct partition **)mem_realloc((void *)r->partitions, r->capacity * sizeof(void *));
-    }
-    r->partitions[r->count++] = partition_ref(p);
-}
-
-static bool mark(const struct flusher *f, struct partition *p)
-{
-    bool marked = true;
-    mutex_lock(&p->io_lock);
-    mutex_lock(&p->lock);
-    if (p->log != NULL && plog_dir(p->log) == f->dir) {
-        plog_prepare_flush(p->log, &p->lock);
-        marked = plog_flush_mark(p->log);
-    }
-    mutex_unlock(&p->lock);
-    mutex_unlock(&p->io_lock);
-    return marked;
-}
-
-bool flusher_flush_together(struct flusher *f, struct partition *const *partitions, size_t count)
-{
-    mutex_lock(&f->together);
-    bool marked_all = true;
-    for (size_t i = 0; i < count && !atomic_load(&f->stopping); i++)
-        marked_all &= mark(f, partitions[i]);
-    bool synced = !log_dir_is_offline(f->dir) && log_dir_sync_all(f->dir, NULL) == 0;
-    for (size_t i = 0; i < count; i++) {
-        struct partition *p = partitions[i];
-        mutex_lock(&p->lock);
-        if (p->log != NULL && plog_dir(p->log) == f->dir)
-            plog_flush_to_mark(p->log, synced);
-        note_flushed_locked(p);
-        mutex_unlock(&p->lock);
-    }
-    mutex_unlock(&f->together);
-    return marked_all && synced;
-}
-
-static void flush_one_by_one(void *data, unsigned thread)
-{
-    struct relying *r = data;
-    struct flusher *f = r->flusher;
-    for (size_t i = atomic_fetch_add(&r->next, 1); i < r->count; i = atomic_fetch_add(&r->next, 1)) {
-        if (relies_on_journal(f, r->partitions[i]) && !replica_flush_to_end(r->partitions[i]))
-            atomic_store(&f->free_from, node_clock(f->manager->env->node) + FREE_RETRY_US);
-    }
-}
-
-static void run_freeing(struct node_job *j)
-{
-    struct flusher *f = LIST_ENTRY(j, struct flusher, freeing);
-    struct broker_env *env = f->manager->env;
-    struct relying r = {.flusher = f};
-    replica_manager_each(f->manager, list_if_relying, &r);
-    bool are_many = r.count >= env->settings->journal_bytes / JOURNAL_BYTES_PER_SYNC;
-    size_t threads = 1 + r.count / LOGS_PER_THREAD;
-    if (!are_many || !flusher_flush_together(f, r.partitions, r.count))
-        node_run_parallel(env->node, "free-journal",
-                          threads < POOL_FLUSH_LANES ? (unsigned)threads : POOL_FLUSH_LANES, flush_one_by_one,
-                          &r);
-    for (size_t i = 0; i < r.count; i++)
-        partition_unref(r.partitions[i]);
-    mem_free((void *)r.partitions);
-    group_sync_ask(replica_dir_of(env, f->dir)->group_sync, GROUP_SYNC_REVIEW);
-}
-
-bool flusher_free_journal(struct flusher *f)
-{
-    if (node_clock(f->manager->env->node) < atomic_load(&f->free_from))
-        return false;
-    node_pool_run(f->pool, &f->freeing);
-    return true;
-}
-
 // ---- life -------------------------------------------------------------------------------------------------
 
 void flusher_stop(struct flusher *f)
 {
     atomic_store(&f->stopping, true);
+}
+
+bool flusher_is_stopping(const struct flusher *f)
+{
+    return atomic_load(&f->stopping);
 }
 
 struct flusher *flusher_create(struct replica_manager *m, struct log_dir *dir)
@@ -366,7 +349,6 @@ struct flusher *flusher_create(struct replica_manager *m, struct log_dir *dir)
     for (unsigned i = 0; i < POOL_FLUSH_LANES; i++)
         f->lanes[i] = (struct lane){.job.work = run_lane, .flusher = f};
     f->sweep.work = run_sweep;
-    f->freeing.work = run_freeing;
     return f;
 }
 

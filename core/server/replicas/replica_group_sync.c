@@ -5,17 +5,15 @@
 // directory's journal and writes that once. The next group collects meanwhile. A log that the journal does
 // not take goes on to the flusher's lanes.
 //
-// When the journal is half full, the flusher frees it in the background. If that is too slow, the journal
-// takes nothing more and the lanes slow the writers down.
+// replica_journal.c creates and frees the journal in the background. If that is too slow, the journal takes
+// nothing more and the lanes slow the writers down.
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
 #include "core/server/replicas/disk_stats.h"
 #include "core/server/replicas/replica_internal.h"
+#include "storage/journal/journal_pace.h"
 #include "storage/journal/log_journal.h"
-
-#define FREE_EVERY_US 300000000  // at least: retention waits for that, if sync points are turned off
-#define CREATE_RETRY_US 10000000 // after the disk had no room for a journal
 
 struct group_sync {
     struct replica_manager *manager;
@@ -27,10 +25,8 @@ struct group_sync {
     struct list wanted; // partitions, one reference each
     unsigned chores;    // enum group_sync_chore
     bool running;       // the job
-    mono_us create_at;  // not tried before
-    mono_us free_at;    // at the latest
-    bool is_freeing;    // until the review, since only that moves the tail
-    bool lacks_file;    // the journal did at the last check
+    struct journal_keeper *keeper;
+    struct journal_pace pace;
 };
 
 static void unlock_and_start(struct group_sync *g)
@@ -74,25 +70,6 @@ void group_sync_ask(struct group_sync *g, enum group_sync_chore chore)
 }
 
 // ---- the job ----------------------------------------------------------------------------------------------
-static bool create_journal(struct group_sync *g)
-{
-    struct broker_env *env = g->manager->env;
-    if (log_journal_exists(g->dir))
-        return true;
-    if (env->settings->journal_bytes == 0 || node_clock(env->node) < g->create_at)
-        return false;
-    struct errmsg why = {""};
-    int err = log_journal_create(g->dir, env->settings->journal_bytes, node_random_u64(env->node), &why);
-    if (err != 0 && g->create_at == 0)
-        log_warn(
-            env->log, "log",
-            "synced writes are slower without a journal; it needs room for twice kraft.log.journal.bytes",
-            "journal_bytes=%llu reason=\"%s\"", (unsigned long long)env->settings->journal_bytes, why.text);
-    if (err != 0)
-        g->create_at = node_clock(env->node) + CREATE_RETRY_US;
-    return err == 0;
-}
-
 // Other topics are flushed only on rare occasions, which are not worth a journal.
 static bool is_synced(const struct log_config *config)
 {
@@ -111,98 +88,85 @@ static enum journal_step add(const struct group_sync *g, struct partition *p)
     return step;
 }
 
-static void write_group(struct group_sync *g, struct list *group)
+// What one round of the job has taken from the queue.
+struct round {
+    struct list group;     // the partitions in the journal's open record
+    struct list bypassing; // those for the flusher
+    unsigned bypassing_count;
+    bool reviews; // the next write also moves the journal's tail, which spares a sync
+};
+
+static void write_group(struct group_sync *g, struct round *r)
 {
     struct broker_env *env = g->manager->env;
-    if (list_is_empty(group))
-        return;
-    mono_us began = disk_stats_sync_begin(env);
+    flusher_take(g->flusher, &r->bypassing, r->bypassing_count);
+    r->bypassing_count = 0;
+    mono_us began = node_clock(env->node);
+    if (r->reviews)
+        journal_keeper_review(g->keeper); // after an error the write fails too
+    r->reviews = false;
     int err = log_journal_write(g->dir, NULL);
-    if (err == ERR_NOTFOUND)
-        err = 0;
-    else
+    if (err != ERR_NOTFOUND) {
         disk_stats_sync_end(env, g->dir, began);
+        journal_pace_synced(&g->pace, began, node_clock(env->node));
+    }
     struct wake_list wl = {.count = 0};
-    for (struct list_node *n; (n = list_pop(group)) != NULL;) {
+    for (struct list_node *n; (n = list_pop(&r->group)) != NULL;) {
         struct partition *p = LIST_ENTRY(n, struct partition, flush_link);
         mutex_lock(&p->lock);
         if (p->log != NULL)
             log_journal_settle(p->log);
-        (void)partition_flush_done_locked(p, flush_error(err), &wl);
+        (void)partition_flush_done_locked(p, flush_error(err == ERR_NOTFOUND ? 0 : err), &wl);
         mutex_unlock(&p->lock);
         group_sync_release(p);
     }
     wake_list_send(&wl);
 }
 
-static void start_freeing(struct group_sync *g)
+static void run_round(struct group_sync *g, struct list *wanted, unsigned chores)
 {
-    if (!g->is_freeing)
-        g->is_freeing = flusher_free_journal(g->flusher);
-}
-
-static void sync_group(struct group_sync *g, struct list *wanted)
-{
-    struct list group;
-    list_init(&group);
+    struct round r = {.reviews = (chores & GROUP_SYNC_REVIEW) != 0};
+    list_init(&r.group);
+    list_init(&r.bypassing);
+    if (chores & GROUP_SYNC_CHECK)
+        journal_keeper_check(g->keeper);
+    bool wants_journal = (chores & GROUP_SYNC_CREATE) != 0;
     for (struct list_node *n; (n = list_pop(wanted)) != NULL;) {
         struct partition *p = LIST_ENTRY(n, struct partition, flush_link);
         enum journal_step step = add(g, p);
-        if (step == JOURNAL_WRITE_FIRST)
-            write_group(g, &group);
-        if (step == JOURNAL_WRITE_FIRST || (step == JOURNAL_MISSING && create_journal(g)))
+        if (step == JOURNAL_WRITE_FIRST) {
+            write_group(g, &r);
             step = add(g, p);
-        if (step == JOURNAL_ADDED)
-            list_add_tail(&group, n);
-        else
-            flusher_take(g->flusher, p);
+        }
+        wants_journal |= step == JOURNAL_MISSING;
+        list_add_tail(step == JOURNAL_ADDED ? &r.group : &r.bypassing, n);
+        r.bypassing_count += step != JOURNAL_ADDED;
     }
-    write_group(g, &group);
-    if (log_journal_is_filling(g->dir))
-        start_freeing(g);
-}
-
-static void check_file(struct group_sync *g)
-{
-    bool lacked_file = g->lacks_file;
-    g->lacks_file = !log_journal_check_file(g->dir);
-    if (g->lacks_file && !lacked_file)
-        log_warn(g->manager->env->log, "log", "the journal was deleted or replaced; syncing the logs instead",
-                 "dir=%s", log_dir_path(g->dir));
-    mono_us now = node_clock(g->manager->env->node);
-    if (g->lacks_file || now >= g->free_at) {
-        g->free_at = now + FREE_EVERY_US;
-        start_freeing(g);
-    }
-}
-
-// An error takes the directory offline.
-static void do_chores(struct group_sync *g, unsigned chores)
-{
-    if (chores & GROUP_SYNC_CREATE)
-        (void)create_journal(g);
-    if (chores & GROUP_SYNC_REVIEW) {
-        (void)log_journal_review(g->dir, NULL);
-        g->is_freeing = false;
-    }
-    if (chores & GROUP_SYNC_CHECK)
-        check_file(g);
+    write_group(g, &r);
+    if (wants_journal)
+        journal_keeper_want(g->keeper);
+    journal_keeper_written(g->keeper);
 }
 
 static void run(struct node_job *j)
 {
     struct group_sync *g = LIST_ENTRY(j, struct group_sync, job);
+    struct node *node = g->manager->env->node;
     mutex_lock(&g->lock);
     while (g->chores != 0 || !list_is_empty(&g->wanted)) {
+        mono_us pause_us = journal_pace_pause_us(&g->pace, node_clock(node));
+        if (pause_us > 0) {
+            mutex_unlock(&g->lock);
+            node_job_pause(node, pause_us);
+            mutex_lock(&g->lock);
+        }
         struct list wanted;
         unsigned chores = g->chores;
         list_init(&wanted);
         list_splice_tail(&wanted, &g->wanted);
         g->chores = 0;
         mutex_unlock(&g->lock);
-        do_chores(g, chores);
-        if (!list_is_empty(&wanted))
-            sync_group(g, &wanted);
+        run_round(g, &wanted, chores);
         mutex_lock(&g->lock);
     }
     g->running = false;
@@ -215,7 +179,7 @@ struct group_sync *group_sync_create(struct replica_manager *m, struct log_dir *
     *g = (struct group_sync){.manager = m,
                              .dir = dir,
                              .flusher = flusher,
-                             .free_at = node_clock(m->env->node) + FREE_EVERY_US,
+                             .keeper = journal_keeper_create(m, dir, flusher),
                              .pool = pool_create(m->env->node, POOL_JOURNAL),
                              .job.work = run};
     mutex_init(&g->lock, LOCK_FLUSH_QUEUE);
@@ -230,5 +194,6 @@ void group_sync_destroy(struct group_sync *g)
     for (struct list_node *n; (n = list_pop(&g->wanted)) != NULL;)
         partition_unref(LIST_ENTRY(n, struct partition, flush_link));
     mutex_fini(&g->lock);
+    mem_free(g->keeper);
     mem_free(g);
 }

@@ -96,16 +96,26 @@ struct replica_manager {
 
 // ---- replica_group_sync.c ----
 enum group_sync_chore {
-    GROUP_SYNC_CREATE = 1,
-    GROUP_SYNC_REVIEW = 2,
-    GROUP_SYNC_CHECK = 4
-}; // see log_journal.h
+    GROUP_SYNC_CREATE = 1, // journal_keeper_want
+    GROUP_SYNC_REVIEW = 2, // journal_keeper_review
+    GROUP_SYNC_CHECK = 4   // journal_keeper_check
+};
 struct group_sync *group_sync_create(struct replica_manager *m, struct log_dir *dir, struct flusher *flusher);
 void group_sync_destroy(struct group_sync *c); // after the pools have stopped; NULL allowed
 void group_sync_want(struct partition *p);     // broker_env.want_flush: joins the directory's group sync
 // p->flushes_served are done. Gives up the queue's reference, unless more were asked for meanwhile.
 void group_sync_release(struct partition *p);
 void group_sync_ask(struct group_sync *c, enum group_sync_chore chore); // any thread
+
+// ---- replica_journal.c: for the group sync, on its thread ----
+struct journal_keeper;
+// Free it with mem_free, after the pools have stopped.
+struct journal_keeper *journal_keeper_create(struct replica_manager *m, struct log_dir *dir,
+                                             struct flusher *flusher);
+void journal_keeper_want(struct journal_keeper *k);    // a log would use a journal
+void journal_keeper_written(struct journal_keeper *k); // after each group
+void journal_keeper_check(struct journal_keeper *k);   // every second
+void journal_keeper_review(struct journal_keeper *k);  // its job has ended; may write the journal
 
 // replica_manager.c: tables of topic_replicas. `put` takes over a reference and returns the one it replaces.
 struct partition *replica_table_get(const struct hmap *topics, struct uuid topic_id, partition_id index);
@@ -115,12 +125,12 @@ struct partition *replica_table_put(struct hmap *topics, struct partition *p);
 // once more under a new epoch.
 int16_t flush_error(int err);
 struct flusher *flusher_create(struct replica_manager *m, struct log_dir *dir);
-void flusher_destroy(struct flusher *f);                   // after the pools have stopped; NULL allowed
-void flusher_take(struct flusher *f, struct partition *p); // from the group sync, which gets it back
-// From the group sync, which gets GROUP_SYNC_REVIEW at the end. False: not begun, so soon after a failure.
-bool flusher_free_journal(struct flusher *f);
+void flusher_destroy(struct flusher *f); // after the pools have stopped; NULL allowed
+// From the group sync, which gets them back. They are linked by `flush_link`.
+void flusher_take(struct flusher *f, struct list *partitions, unsigned count);
 void flusher_sweep(struct flusher *f); // flushes what nobody waits for, on its pool. Any thread
 void flusher_stop(struct flusher *f); // ends the freeing of the journal, which would delay a stop. Any thread
+bool flusher_is_stopping(const struct flusher *f);
 int16_t replica_flush_partition(struct partition *p, struct wake_list *wl); // one partition, the three steps
 // These block. The first flushes up to the present log end. The second syncs the file system for all, and
 // returns false if some are left for the first.

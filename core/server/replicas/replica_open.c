@@ -67,6 +67,13 @@ static bool may_have_tiered_logs(const struct broker_env *env)
     return tiering;
 }
 
+static void run_syncs(void *data, unsigned count, void (*work)(void *work_data, unsigned index),
+                      void *work_data)
+{
+    const struct replica_manager *m = data;
+    node_run_parallel(m->env->node, "sync", count, work, work_data);
+}
+
 static int open_dir(struct replica_manager *m, unsigned i, struct errmsg *msg)
 {
     const struct broker_settings *s = m->env->settings;
@@ -80,6 +87,7 @@ static int open_dir(struct replica_manager *m, unsigned i, struct errmsg *msg)
                                    .offline = dir_offline,
                                    .space_changed = space_changed,
                                    .set_aside = set_aside,
+                                   .run_parallel = run_syncs,
                                    .id = s->log_dir_ids[i],
                                    .data = m};
     m->dirs[i].id = s->log_dir_ids[i]; // known even where it cannot be used: what is in it is not gone

@@ -184,6 +184,14 @@ struct node_pool *node_pool_create(struct node *n, const char *name, unsigned th
     return p;
 }
 
+// A job whose calls take no time does not pause either.
+void node_job_pause(struct node *n, mono_us us)
+{
+    struct world *w = n->w;
+    if (w->job_until != 0 && w->job_until != WORLD_NEVER)
+        w->job_until = world_leaves_at(w) + us;
+}
+
 void node_run_parallel(struct node *n, const char *name, unsigned count,
                        void (*work)(void *data, unsigned index), void *data)
 {

@@ -18,6 +18,7 @@ groups = [
   'give_up',
   'indexes',
   'journal',
+  'journal_life',
   'journal_ring',
   'kafka_dirs',
   'kept_log',

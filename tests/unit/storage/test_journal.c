@@ -667,15 +667,16 @@ static void a_journal_is_replayed_piece_by_piece(void **unused)
     start();
     assert_int_equal(plog_flush_all(t, NULL), 0);
     assert_int_equal(log_journal_create(s.dir, 3ULL * JOURNAL_RECORD_BYTES_MAX, 42, NULL), 0);
-    for (int i = 0; i < 45; i++) {
+    const int batches = 45 * (JOURNAL_RECORD_BYTES_MAX >> 20);
+    for (int i = 0; i < batches; i++) {
         assert_int_equal(append_synced_to(t, 1, 99000), 0);
-        if (i == 17)
+        if (i == batches * 2 / 5)
             assert_int_equal(free_journal(), 0);
     }
     cut_power();
     start();
     assert_string_equal(replayed.damage.text, "");
-    assert_t_has(BATCHES + 45);
+    assert_t_has(BATCHES + batches);
 }
 
 static void what_other_software_has_displaced_is_reported(void **unused)
@@ -896,7 +897,9 @@ static void a_deleted_journal_takes_nothing_until_the_logs_are_flushed_and_it_is
     assert_int_equal(append_synced(1), ERR_AGAIN);
     assert_int_equal(log_journal_review(s.dir, NULL), 0);
     assert_false(vfs_faulty_exists(s.disk, JOURNAL));
-    assert_int_equal(free_journal() | append_synced(1), 0);
+    assert_int_equal(free_journal(), 0);
+    assert_int_equal(log_journal_remove(s.dir, NULL), 0);
+    assert_int_equal(append_synced(1), 0);
     assert_true(log_journal_check_file(s.dir));
     cut_power();
     start();

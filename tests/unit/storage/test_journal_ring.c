@@ -30,7 +30,8 @@ static int setup(void **unused)
     struct vfs *fs = vfs_faulty_fs(s.disk);
     next = 0;
     note = (struct journal_checkpoint){0};
-    assert_int_equal(journal_ring_create(&ring, fs, "/data", (struct journal_header){SALT, RING_BYTES}), 0);
+    assert_int_equal(journal_ring_create(&ring, fs, "/data", (struct journal_header){SALT, RING_BYTES}, 0),
+                     0);
     vfs_faulty_write_back(s.disk);
     return 0;
 }

@@ -50,6 +50,7 @@ groups = [
   'scrubber',
   'share_client',
   'stall_rules',
+  'synced_writes',
   'throttle',
   'tier',
   'tier_clones',
