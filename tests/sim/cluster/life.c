@@ -205,6 +205,8 @@ void sim_node_gone(struct sim_node *n, enum sim_cause cause)
     n->booted = n->running = n->stopping = false;
     n->lost_power |= cause == CAUSE_MACHINE;
     n->down_since_ms = now_ms(n);
+    if (cause == CAUSE_MACHINE && n->unpowered_until_ms <= n->down_since_ms) // not every cut is an event
+        n->unpowered_until_ms = n->down_since_ms + 1;
     struct sim_note note = {.kind = NOTE_NODE_DOWN,
                             .node = n,
                             .client = -1,

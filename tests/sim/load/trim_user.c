@@ -57,6 +57,7 @@ struct written_partition {
 struct followed_partition {
     struct removed_ranges ranges;
     uint32_t witnesses;     // in sync whenever those grew, and unharmed since; bits by id
+    uint32_t offerers;      // have offered all of those for an undo, so a power cut harms them no more
     enum excuse excuse;     // whatever the witnesses
     uint64_t unrecorded_ms; // when a trim of the latest range went ahead without its event; 0: none did
 };
@@ -141,7 +142,7 @@ static struct followed_event *followed(struct trim_user *u, log_offset id)
 }
 
 // A broker that has not heard of the latest range is out of sync with the metadata.
-static uint32_t unharmed(const struct trim_user *u, const struct followed_event *f)
+static uint32_t unharmed(const struct trim_user *u, const struct followed_event *f, uint32_t offerers)
 {
     uint32_t ids = 0;
     uint64_t since_ms = client_now_ms(u->client) - f->grown_ms;
@@ -149,10 +150,28 @@ static uint32_t unharmed(const struct trim_user *u, const struct followed_event 
         struct sim_node *n = sim_cluster_node(u->sim->cluster, i);
         const struct image *image = n->running ? sim_node_image(n) : NULL;
         bool is_behind = since_ms > REMOVED_GRACE_MS && image && image_offset(image) < f->grown_at;
-        if (n->harmed_until_ms < f->began_ms && (u->is_synced || n->unpowered_until_ms < f->began_ms) &&
+        bool has_synced = u->is_synced || (offerers & 1U << n->id);
+        if (n->harmed_until_ms < f->began_ms && (has_synced || n->unpowered_until_ms < f->began_ms) &&
             !sim_undo_lacks_room(n) && !is_behind)
             ids |= 1U << n->id;
     }
+    return ids;
+}
+
+static uint32_t offerers_of(const struct image *image, log_offset event, partition_id index,
+                            const struct removed_ranges *ranges)
+{
+    log_offset attempt = removal_last_attempt(image, event);
+    struct rebuilt_offer best;
+    if (!rebuilt_offer_find(image, event, index, attempt, &best) || !rebuilt_offer_is_whole(&best, ranges))
+        return 0;
+    struct arena arena;
+    arena_init(&arena);
+    struct broker_list holders = rebuilt_offer_holders(image, event, index, attempt, &arena);
+    uint32_t ids = 0;
+    for (int32_t i = 0; i < holders.count; i++)
+        ids |= 1U << holders.ids[i];
+    arena_fini(&arena);
     return ids;
 }
 
@@ -189,7 +208,8 @@ static void follow_partition(struct trim_user *u, struct followed_event *f, part
         p->unrecorded_ms = gone_ms;
     if (has_grown || removed_ranges_are_open(&p->ranges))
         p->witnesses &= unchanged_in_sync(before, image, u->topic_id, i);
-    p->witnesses &= unharmed(u, f);
+    p->offerers = (has_grown ? 0 : p->offerers) | offerers_of(image, f->id, i, &ranges);
+    p->witnesses &= unharmed(u, f, p->offerers);
     p->ranges = ranges;
 }
 

@@ -270,6 +270,18 @@ static void end_turn(struct rebuild *s)
     s->turn++;
 }
 
+// Removed records may still lie in a segment of the live log, unsynced. If a power cut took that segment
+// after the offer, the next attempt would replace the rebuilt log, their last copy, with one that lacks them.
+// So the live log is on the disk before the broker offers what it has built from it. Kept segments are
+// synced when they are kept.
+static void sync_live_log(const struct removal_work *w, struct uuid topic, partition_id index)
+{
+    struct partition *p = find_replica(w, topic, index);
+    if (p != NULL)
+        (void)replica_flush_to_end(p); // the offer holds without it
+    partition_unref(p);
+}
+
 static struct task_next rebuild_log(struct removal_work *w, const struct image *image, const struct event *e,
                                     partition_id index, const struct removed_ranges *ranges)
 {
@@ -289,6 +301,8 @@ static struct task_next rebuild_log(struct removal_work *w, const struct image *
     }
     s->has_offer = err == 0 && s->offer.first < s->offer.reach;
     s->offered = index;
+    if (s->has_offer)
+        sync_live_log(w, e->topic_id, index);
     if (err != 0) {
         log_warn(m->env->log, "log", "removed records could not be copied for an undo",
                  "log=" SLICE_FMT "-%d entry=%lld reason=%s", SLICE_ARG(e->subject), index, (long long)e->id,
