@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Kraft: one static library a room, then the programs in tools/ and the tests.
 project('kraft', 'c',
-  version: '0.7.0',
+  version: '0.8.0',
   license: 'Apache-2.0',
   meson_version: '>= 1.0.0',
   default_options: ['c_std=gnu17', 'warning_level=2', 'werror=true', 'b_ndebug=false',

@@ -31,7 +31,7 @@ FROM scratch
 COPY --from=build /image /
 # deploy/release.sh adds org.opencontainers.image.revision and .created.
 LABEL org.opencontainers.image.title="Kraft" \
-      org.opencontainers.image.version="0.7.0" \
+      org.opencontainers.image.version="0.8.0" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.description="A replicated log cluster that speaks Apache Kafka's protocol. The label of the licence is Kraft's own. Debian's packages in the image have theirs, among them the GPL, in /usr/share/doc, and their sources in the release's file kraft-VERSION-debian-sources.tar."
 ENV PATH=/usr/bin:/opt/kafka/bin \

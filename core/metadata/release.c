@@ -149,7 +149,8 @@ const char *release_name(int16_t level)
     static const char *const names[RELEASE_CURRENT + 1] = {
         [RELEASE_FIRST] = "0.1.0",  [RELEASE_REPLICATED] = "0.1.0", [RELEASE_TRANSACTIONS] = "0.1.0",
         [RELEASE_REPAIR] = "0.2.0", [RELEASE_HAND_OVER] = "0.3.0",  [RELEASE_0_4] = "0.4.0",
-        [RELEASE_0_5] = "0.5.0",    [RELEASE_0_6] = "0.6.0",        [RELEASE_0_7] = "0.7.0"};
+        [RELEASE_0_5] = "0.5.0",    [RELEASE_0_6] = "0.6.0",        [RELEASE_0_7] = "0.7.0",
+        [RELEASE_0_8] = "0.8.0"};
     if (level == RELEASE_STOCK)
         return "Apache Kafka";
     if (level < RELEASE_FIRST)

@@ -37,7 +37,8 @@ enum release_level {
     RELEASE_0_5 = 6,       // version 0.5.0
     RELEASE_0_6 = 7,       // version 0.6.0
     RELEASE_0_7 = 8,       // version 0.7.0
-    RELEASE_CURRENT = RELEASE_0_7,
+    RELEASE_0_8 = 9,       // version 0.8.0
+    RELEASE_CURRENT = RELEASE_0_8,
     RELEASE_STOCK = INT16_MAX, // not Kraft
 };
 

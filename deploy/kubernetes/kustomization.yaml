@@ -4,7 +4,7 @@
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 images:
-  - {name: kraft, newName: kraft, newTag: 0.7.0} # the image in your registry
+  - {name: kraft, newName: kraft, newTag: 0.8.0} # the image in your registry
 resources:
   - controllers.yaml
   - brokers.yaml

@@ -18,7 +18,7 @@ import prerequisites
 PAGE = Path(kraft.TOP, 'docs/develop/development.md')
 PROGRAMS = Path(__file__).parent / 'testcontainers'
 INSTALLED = Path(kraft.BUILD, 'testcontainers')
-IMAGE = 'kraft:0.7.0'
+IMAGE = 'kraft:0.8.0'
 # The modules pull no helper images, and connect over loopback even if this machine looks like a container.
 ENVIRONMENT = {'TESTCONTAINERS_RYUK_DISABLED': 'true', 'TESTCONTAINERS_CHECKS_DISABLE': 'true',
                'TESTCONTAINERS_HOST_OVERRIDE': '127.0.0.1', 'TESTCONTAINERS_CONNECTION_MODE': 'docker_host'}

@@ -6,7 +6,7 @@ import org.testcontainers.utility.DockerImageName;
 
 public class Start {
     public static void main(String[] args) throws Exception {
-        var image = DockerImageName.parse("kraft:0.7.0").asCompatibleSubstituteFor("apache/kafka");
+        var image = DockerImageName.parse("kraft:0.8.0").asCompatibleSubstituteFor("apache/kafka");
         try (var kafka = new KafkaContainer(image)) {
             kafka.setPortBindings(List.of("127.0.0.1::9092"));
             kafka.withListener("localhost:19092");

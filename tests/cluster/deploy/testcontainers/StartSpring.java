@@ -14,7 +14,7 @@ public class StartSpring {
     @Bean
     @ServiceConnection
     KafkaContainer kafka() {
-        var image = DockerImageName.parse("kraft:0.7.0").asCompatibleSubstituteFor("apache/kafka");
+        var image = DockerImageName.parse("kraft:0.8.0").asCompatibleSubstituteFor("apache/kafka");
         var kafka = new KafkaContainer(image);
         kafka.setPortBindings(List.of("127.0.0.1::9092"));
         return kafka;

@@ -27,7 +27,7 @@ func main() {
 	options = append(options, testcontainers.WithHostConfigModifier(func(host *docker.HostConfig) {
 		host.PortBindings = nat.PortMap{"9093/tcp": {{HostIP: "127.0.0.1"}}}
 	}))
-	container, err := kafka.Run(ctx, "kraft:0.7.0", options...)
+	container, err := kafka.Run(ctx, "kraft:0.8.0", options...)
 	check(err)
 	servers, err := container.Brokers(ctx)
 	check(err)

@@ -11,7 +11,7 @@ class KafkaContainer extends module.KafkaContainer {
   }
 }
 
-const kafka = await new KafkaContainer("kraft:0.7.0").start();
+const kafka = await new KafkaContainer("kraft:0.8.0").start();
 const servers = `${kafka.getHost()}:${kafka.getMappedPort(9093)}`;
 console.log("servers", servers);
 await text(process.stdin);

@@ -4,7 +4,7 @@ import sys
 
 from testcontainers.community.kafka import KafkaContainer
 
-container = KafkaContainer("kraft:0.7.0")
+container = KafkaContainer("kraft:0.8.0")
 container.ports = dict.fromkeys(container.ports, ('127.0.0.1', None))
 with container as kafka:
     servers = kafka.get_bootstrap_server()

@@ -11,7 +11,7 @@ fn publish_on_loopback(host: &mut HostConfig) {
 }
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let request = Kafka::default().with_name("kraft").with_tag("0.7.0");
+    let request = Kafka::default().with_name("kraft").with_tag("0.8.0");
     let request = request.with_host_config_modifier(publish_on_loopback);
     let kafka = request.start()?;
     let servers = format!("{}:{}", kafka.get_host()?, kafka.get_host_port_ipv4(KAFKA_PORT)?);
