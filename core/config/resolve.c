@@ -61,7 +61,33 @@ static struct slice layer_get(const struct config_layer *layer, struct slice key
     return layer->get ? layer->get(layer->data, key) : SLICE_NULL;
 }
 
-static struct slice source_get(const struct config_chain *chain, enum config_source source, struct slice name)
+static const struct config_synonym *best(const struct config_chain *chain, enum config_kind kind,
+                                         const char *name, struct config_answer *answer,
+                                         const struct config_key **key);
+
+// Whether the topic, or for a broker's key the broker, has been given a flush.ms.
+static bool has_flush_time(struct config_chain chain, enum config_kind kind)
+{
+    struct config_answer answer;
+    const struct config_key *key;
+    if (kind != CONFIG_KIND_TOPIC)
+        chain.resource = (struct config_layer){0};
+    const struct config_synonym *s = best(&chain, CONFIG_KIND_TOPIC, "flush.ms", &answer, &key);
+    return s && s->source != CONFIG_SOURCE_DEFAULT;
+}
+
+// Somebody who sets only flush.ms asks for syncs by time. A count of 1 would sync every record at once, and
+// leave that key without effect. So the count is 1 only while no flush key is set, and otherwise Kafka's.
+static struct slice built_in(const struct config_chain *chain, enum config_kind kind, struct slice name)
+{
+    if (slice_equal_str(name, "log.flush.interval.messages") && has_flush_time(*chain, kind))
+        return SLICE_LIT(FLUSH_NEVER);
+    const struct config_key *k = config_find(CONFIG_KIND_BROKER, name);
+    return k && slice_equal_str(name, k->name) ? slice_str(k->value) : SLICE_NULL;
+}
+
+static struct slice source_get(const struct config_chain *chain, enum config_kind kind,
+                               enum config_source source, struct slice name)
 {
     switch (source) {
     case CONFIG_SOURCE_DYNAMIC_BROKER:
@@ -72,10 +98,8 @@ static struct slice source_get(const struct config_chain *chain, enum config_sou
         const struct config_entry *e = chain->file ? config_values_find(chain->file, name) : NULL;
         return e ? e->value : SLICE_NULL;
     }
-    case CONFIG_SOURCE_DEFAULT: {
-        const struct config_key *k = config_find(CONFIG_KIND_BROKER, name);
-        return k && slice_equal_str(name, k->name) ? slice_str(k->value) : SLICE_NULL;
-    }
+    case CONFIG_SOURCE_DEFAULT:
+        return built_in(chain, kind, name);
     default:
         return SLICE_NULL;
     }
@@ -134,7 +158,10 @@ static const struct topic_default *find_overruled(const struct config_chain *cha
         return NULL;
     struct slice retained = layer_get(&chain->retained, name);
     *line = default_line_parse(slice_is_null(retained) ? layer_get(&chain->stored, name) : retained);
-    return default_lines_agree(d, *line, default_line_of_file(d, chain->file)) ? NULL : d;
+    struct default_line file = default_line_of_file(d, chain->file);
+    if (chain->stored_before_0_8 && default_lines_agreed_before_0_8(d, *line, file))
+        return NULL;
+    return default_lines_agree(d, *line, file) ? NULL : d;
 }
 
 void config_resolve(const struct config_chain *chain, const struct config_key *key, struct slice name,
@@ -157,7 +184,7 @@ void config_resolve(const struct config_chain *chain, const struct config_key *k
     }
     for (size_t s = 0; s < sizeof order / sizeof *order; s++) {
         for (int i = 0; i < names_count; i++) {
-            struct slice value = source_get(chain, order[s], names[i]);
+            struct slice value = source_get(chain, key->kind, order[s], names[i]);
             if (order[s] == CONFIG_SOURCE_FILE && out->overruled) {
                 value = slice_equal(stored.key, names[i]) ? stored.value : SLICE_NULL;
             }

@@ -4,6 +4,9 @@
 // Broker key: dynamic for this broker, dynamic default of the cluster, file, built-in default. Topic key: the
 // topic's own, then the chain of its broker keys. Group key: the group's own, then the chain of its broker
 // key.
+//
+// One built-in default depends on another key: flush.messages is 1, unless a flush.ms is set anywhere in the
+// chain.
 #ifndef KRAFT_CONFIG_RESOLVE_H
 #define KRAFT_CONFIG_RESOLVE_H
 
@@ -11,6 +14,8 @@
 #include "core/config/key.h"
 #include "core/config/topic_defaults.h"
 #include "core/config/values.h"
+
+#define FLUSH_NEVER "9223372036854775807" // Kafka's default of flush.messages and flush.ms
 
 // Numbers of the DescribeConfigs response (ConfigSource).
 enum config_source {
@@ -39,6 +44,7 @@ struct config_chain {
     // Lines (topic_defaults.h) that stand in for the file's, by the name of their default.
     struct config_layer stored;   // the cluster's; if this layer is empty, the file applies
     struct config_layer retained; // this broker's exceptions to those
+    bool stored_before_0_8;       // see default_lines_agreed_before_0_8
 };
 
 struct config_synonym {

@@ -17,8 +17,8 @@ const struct topic_default topic_defaults[TOPIC_DEFAULTS] = {
     {"log.cleaner.delete.retention.ms", "delete.retention.ms", ORDER_HIGHER},
     {"log.cleaner.min.compaction.lag.ms", "min.compaction.lag.ms", ORDER_HIGHER},
     {"log.cleaner.max.compaction.lag.ms", "max.compaction.lag.ms", ORDER_HIGHER},
-    {"log.flush.interval.messages", "flush.messages", ORDER_LOWER},
-    {"log.flush.interval.ms", "flush.ms", ORDER_LOWER},
+    {"log.flush.interval.messages", "flush.messages", ORDER_FLUSH},
+    {"log.flush.interval.ms", "flush.ms", ORDER_FLUSH},
     {"message.max.bytes", "max.message.bytes", ORDER_HIGHER},
     {"max.decompressed.message.bytes", "max.decompressed.message.bytes", ORDER_HIGHER},
     {"log.message.timestamp.before.max.ms", "message.timestamp.before.max.ms", ORDER_HIGHER},
@@ -94,8 +94,8 @@ int64_t default_line_rank(const struct topic_default *d, struct default_line lin
         return 2 * !config_list_has(text, "compact") + !config_list_has(text, "delete");
     }
     int64_t n = config_resolve_long(&chain, CONFIG_KIND_TOPIC, d->topic_key);
-    if (d->order == ORDER_LOWER)
-        return -1 - n;
+    if (d->order == ORDER_FLUSH) // an unset key syncs each write, but unlike 1 it yields to the other key
+        return slice_is_null(line.key) ? -2 : n <= 0 ? 0 : n == 1 ? -1 : -1 - n;
     return n >= 0 ? n : INT64_MAX - (n == -2); // a local retention of -2 follows the total one
 }
 
@@ -104,10 +104,24 @@ bool default_lines_agree(const struct topic_default *d, struct default_line a, s
     return default_line_equal(a, b) || default_line_rank(d, a) == default_line_rank(d, b);
 }
 
+static bool meant_never(const struct topic_default *d, struct default_line line)
+{
+    return slice_is_null(line.key) ||
+           default_lines_agree(d, line, (struct default_line){line.key, SLICE_LIT(FLUSH_NEVER)});
+}
+
+bool default_lines_agreed_before_0_8(const struct topic_default *d, struct default_line a,
+                                     struct default_line b)
+{
+    return d->order == ORDER_FLUSH && meant_never(d, a) && meant_never(d, b);
+}
+
 const char *default_line_text(const struct topic_default *d, struct default_line line, struct arena *arena)
 {
     if (!slice_is_null(line.key))
         return arena_printf(arena, SLICE_FMT "=" SLICE_FMT, SLICE_ARG(line.key), SLICE_ARG(line.value));
+    if (d->order == ORDER_FLUSH)
+        return arena_printf(arena, "an unset %s", d->name);
     struct config_answer a;
     config_resolve(&(struct config_chain){0}, key_of(d), slice_str(d->topic_key), &a);
     return arena_printf(arena, "the built-in " SLICE_FMT "=" SLICE_FMT, SLICE_ARG(a.synonyms[0].name),

@@ -12,7 +12,7 @@
 
 enum default_order {
     ORDER_HIGHER, // a higher number keeps or accepts more, and a negative one is no limit
-    ORDER_LOWER,
+    ORDER_FLUSH,  // a lower number syncs more, and no number means the same as an unset key
     ORDER_POLICY,
     ORDER_NONE,
 };
@@ -43,7 +43,13 @@ struct default_line default_line_of_file(const struct topic_default *d, const st
 // Equal for lines that mean the same, and higher for one that keeps more.
 int64_t default_line_rank(const struct topic_default *d, struct default_line line);
 bool default_lines_agree(const struct topic_default *d, struct default_line a, struct default_line b);
-// For people: "log.retention.hours=720", or "the built-in log.retention.hours=168".
+// A controller before 0.8.0 takes an unset flush key and FLUSH_NEVER for the same line. It stores neither an
+// operator's FLUSH_NEVER nor its removal, so its stored line would turn syncing on or off against the files.
+// Between two lines of which this holds, the file of a broker that such a controller has registered decides.
+bool default_lines_agreed_before_0_8(const struct topic_default *d, struct default_line a,
+                                     struct default_line b);
+// For people: "log.retention.hours=720", "the built-in log.retention.hours=168", or "an unset
+// log.flush.interval.ms".
 const char *default_line_text(const struct topic_default *d, struct default_line line, struct arena *arena);
 
 #endif

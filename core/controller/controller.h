@@ -45,8 +45,10 @@ struct controller_config_info {
 };
 struct config_validator {
     void *data; // first argument of the functions
-    // Looks a key of a resource type up. `arena` may take the value's bytes.
-    void (*info)(void *data, const struct image *img, int8_t type, struct slice key, struct arena *arena,
+    // Looks a key of a resource type up, for a resource that sets `entries`: a default can depend on another
+    // key. `arena` may take the value's bytes.
+    void (*info)(void *data, const struct image *img, int8_t type, struct slice key,
+                 const struct image_config_entry *entries, int32_t count, struct arena *arena,
                  struct controller_config_info *out);
     // Judges all entries that a resource will have (after the change). 0, or ERR_INVALID with a sentence for
     // the user.

@@ -315,8 +315,10 @@ static void registration_record(struct controller *c, const struct kp_broker_reg
         r->end_points[i].security_protocol = in->listeners[i].security_protocol;
     }
     COPY_FEATURES(c, r, in);
-    if (release_can(release_asking(in), CAPABILITY_STORED_DEFAULTS))
-        r->features[r->features_count++].name = SLICE_LIT(FEATURE_STORED_DEFAULTS);
+    if (release_can(release_asking(in), CAPABILITY_STORED_DEFAULTS)) {
+        r->features[r->features_count].name = SLICE_LIT(FEATURE_STORED_DEFAULTS);
+        r->features[r->features_count++].max_supported_version = RELEASE_CURRENT;
+    }
     if (registers_dirs(c) && in->log_dirs_count > 0) {
         r->log_dirs = in->log_dirs;
         r->log_dirs_count = in->log_dirs_count;

@@ -141,7 +141,7 @@ static struct refusal apply(struct controller *c, int8_t type, const wish *w, st
     struct controller_config_info info = {.known = true, .list = true};
     const struct config_validator *v = c->opts->configs;
     if (v)
-        v->info(v->data, c->image, type, w->name, c->arena, &info);
+        v->info(v->data, c->image, type, w->name, NULL, 0, c->arena, &info);
     if (info.at_start &&
         w->config_operation != OP_DELETE) // one that another release has set may stay and may go
         return controller__refuse(c, KE_INVALID_REQUEST,

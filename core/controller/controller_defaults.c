@@ -222,12 +222,23 @@ static void mark_unsettled(const struct image_config *section, bool *is_unsettle
     }
 }
 
+// An older controller has stored no exception for a flush key that the broker takes from its file.
+static void mark_unstored(const struct image *img, const struct image_broker *b, bool *is_unsettled)
+{
+    for (const struct topic_default *d = topic_defaults; d < topic_defaults + TOPIC_DEFAULTS; d++)
+        if (d->order == ORDER_FLUSH &&
+            !default_lines_agree(d, broker_applied_default(img, b, d), cluster_default(img, d)))
+            is_unsettled[d - topic_defaults] = true;
+}
+
 void controller_defaults_review(struct controller *c, struct record_list *records)
 {
     bool is_unsettled[TOPIC_DEFAULTS] = {false};
     for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;) {
         mark_unsettled(private_section_entries(c->image, edited_section(b->id)), is_unsettled);
         mark_unsettled(private_section_entries(c->image, retained_defaults_section(b->id)), is_unsettled);
+        if (cluster_defaults_bound_before_0_8(b))
+            mark_unstored(c->image, b, is_unsettled);
     }
     for (int i = 0; i < TOPIC_DEFAULTS; i++) {
         struct poll p = {.c = c, .d = &topic_defaults[i], .records = records};
@@ -254,7 +265,7 @@ static const struct {
 } guarded[] = {
     {"log.cleanup.policy", "delete records", true},      {"log.retention.ms", "delete records", true},
     {"log.retention.bytes", "delete records", true},     {"message.max.bytes", "refuse large records", false},
-    {"log.flush.interval.messages", "sync less", false},
+    {"log.flush.interval.messages", "sync less", false}, {"log.flush.interval.ms", "sync less", false},
 };
 
 // Neither policy keeps all that the other does.

@@ -173,18 +173,13 @@ static void answer_key(void *to, struct slice key)
     }
     struct controller_config_info info = {0};
     const struct config_validator *v = a->c->opts->configs;
-    v->info(v->data, a->c->image, CONFIG_RESOURCE_TOPIC, key, a->c->arena, &info);
+    v->info(v->data, a->c->image, CONFIG_RESOURCE_TOPIC, key, a->own, a->own_count, a->c->arena, &info);
     struct kp_create_topics_response_creatable_topic_configs *config = &out->configs[out->configs_count++];
     config->name = key;
     config->value = info.value;
     config->config_source = info.source;
     config->read_only = info.read_only;
     config->is_sensitive = info.sensitive;
-    for (int32_t i = 0; i < a->own_count; i++)
-        if (slice_equal(a->own[i].key, key)) {
-            config->value = a->own[i].value;
-            config->config_source = 1; // DYNAMIC_TOPIC_CONFIG
-        }
     if (config->is_sensitive)
         config->value = SLICE_NULL;
 }

@@ -7,12 +7,23 @@
 #include "core/config/cleanup_change.h"
 #include "core/metadata/release.h"
 
-bool cluster_defaults_bind(const struct image_broker *b)
+static const struct image_feature_range *mark_of(const struct image_broker *b)
 {
     for (int32_t i = 0; i < b->features_count; i++)
         if (slice_equal(b->features[i].name, SLICE_LIT(FEATURE_STORED_DEFAULTS)))
-            return true;
-    return false;
+            return &b->features[i];
+    return NULL;
+}
+
+bool cluster_defaults_bind(const struct image_broker *b)
+{
+    return mark_of(b) != NULL;
+}
+
+bool cluster_defaults_bound_before_0_8(const struct image_broker *b)
+{
+    const struct image_feature_range *mark = mark_of(b);
+    return mark && mark->max < RELEASE_0_8;
 }
 
 bool cluster_defaults_exist(const struct image *img)
@@ -56,7 +67,12 @@ struct default_line broker_applied_default(const struct image *img, const struct
     if (!cluster_defaults_bind(b))
         return broker_file_default(b, d);
     struct slice retained = private_section_get(img, retained_defaults_section(b->id), slice_str(d->name));
-    return slice_is_null(retained) ? cluster_default(img, d) : default_line_parse(retained);
+    struct default_line line =
+        slice_is_null(retained) ? cluster_default(img, d) : default_line_parse(retained);
+    if (!cluster_defaults_bound_before_0_8(b))
+        return line;
+    struct default_line file = broker_file_default(b, d);
+    return default_lines_agreed_before_0_8(d, line, file) ? file : line;
 }
 
 bool broker_default_is_hidden(const struct image *img, broker_id id, const struct topic_default *d)

@@ -9,7 +9,7 @@
 //
 // A broker obeys them only if the controller has marked its registration with FEATURE_STORED_DEFAULTS. An
 // older controller neither does that nor keeps them current. core/controller/controller_defaults.c changes
-// them.
+// them. Since 0.8.0, the mark's maximum is the release level of the controller that has made it.
 #ifndef KRAFT_METADATA_CLUSTER_DEFAULTS_H
 #define KRAFT_METADATA_CLUSTER_DEFAULTS_H
 
@@ -17,7 +17,8 @@
 #include "core/metadata/private_state.h"
 
 bool cluster_defaults_bind(const struct image_broker *b);
-bool cluster_defaults_exist(const struct image *img); // they bind some broker
+bool cluster_defaults_bound_before_0_8(const struct image_broker *b); // see default_lines_agreed_before_0_8
+bool cluster_defaults_exist(const struct image *img);                 // they bind some broker
 
 static inline struct private_section retained_defaults_section(broker_id id)
 {

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "core/config/check.h"
+#include "core/config/resolve.h"
 #include "tools/cli/load_config.h"
 #include "tools/kraft-format/format.h"
 
@@ -149,13 +150,16 @@ static void configure(const struct options *given, const char *path, struct dev_
         arena_printf(arena, "share.coordinator.state.topic.num.partitions=%d", count),
         arena_printf(arena, "share.coordinator.state.topic.replication.factor=%d", count),
         arena_printf(arena, "share.coordinator.state.topic.min.isr=%d", min_isr)};
-    _Static_assert(sizeof settings / sizeof *settings <= SETTINGS_MAX, "the overrides have room for them");
+    _Static_assert(sizeof settings / sizeof *settings + 1 <= SETTINGS_MAX,
+                   "the overrides have room for them");
     struct options *o = &n->options;
     *o = *given;
     o->properties = "/dev/null";
     o->overrides_count = 0;
     for (size_t i = 0; i < sizeof settings / sizeof *settings; i++)
         o->overrides[o->overrides_count++] = settings[i];
+    if (!given->dev.data) // a temporary directory does not outlive a power cut
+        o->overrides[o->overrides_count++] = "log.flush.interval.messages=" FLUSH_NEVER;
     for (unsigned i = 0; i < given->overrides_count; i++)
         o->overrides[o->overrides_count++] = given->overrides[i];
 }

@@ -43,6 +43,7 @@ struct config_chain image_configs(const struct image *image, const struct config
         chain.stored = layer_of(private_state_section(image, PRIVATE_TOPIC_DEFAULTS));
         chain.retained =
             layer_of(self ? private_section_entries(image, retained_defaults_section(id)) : NULL);
+        chain.stored_before_0_8 = self && cluster_defaults_bound_before_0_8(self);
     }
     if (type != CONFIG_RESOURCE_BROKER)
         chain.resource = layer_of(image_config(image, type, name));

@@ -69,16 +69,26 @@ static int is_of_synced_topic(const struct image_config *c, void *image)
     return c->type == CONFIG_RESOURCE_TOPIC && topic_has_own_sync(*(const struct image **)image, c->name);
 }
 
+// Whether some topic syncs each write, or a new one would.
+static bool syncs_any_topic(const struct image *image, struct config_chain chain)
+{
+    chain.resource = (struct config_layer){0};
+    return config_resolve_long(&chain, CONFIG_KIND_TOPIC, "flush.messages") == 1 ||
+           image_config_each(image, is_of_synced_topic, (void *)&image) != 0;
+}
+
 // If a power cut left a partition ahead of the coordinator, that would give a producer's epoch out again. The
 // next transaction's records would then pass for retries, and its marker would commit the unfinished one.
 // If it took the offsets of a transaction and left its records, the input would be processed twice. A cluster
-// that has never had a transaction does not pay for that.
-static bool must_keep_up_with_synced_topics(const struct image *image, struct slice topic)
+// that has never had a transaction does not pay for that. A flush key on these two topics is no way out: the
+// records at stake are those of other topics.
+static bool must_keep_up_with_synced_topics(const struct image *image, const struct config_chain *chain,
+                                            struct slice topic)
 {
     bool holds_txn_offsets = slice_equal_str(topic, TOPIC_CONSUMER_OFFSETS) &&
                              image_topic_named(image, SLICE_LIT(TOPIC_TRANSACTION_STATE)) != NULL;
     return (slice_equal_str(topic, TOPIC_TRANSACTION_STATE) || holds_txn_offsets) &&
-           image_config_each(image, is_of_synced_topic, (void *)&image) != 0;
+           syncs_any_topic(image, *chain);
 }
 
 // The broker keys that topic_rules_make and topic_unmet_need read.
@@ -130,7 +140,7 @@ struct topic_rules *topic_rules_make(const struct image *image, const struct bro
     log.index_interval_bytes = c.index_interval_bytes;
     log.retention_bytes = c.retention_bytes;
     log.retention_ms = c.retention_ms;
-    log.flush_messages = must_keep_up_with_synced_topics(image, topic) ? 1 : c.flush_messages;
+    log.flush_messages = must_keep_up_with_synced_topics(image, &chain, topic) ? 1 : c.flush_messages;
     log.flush_ms = c.flush_ms;
     log.file_delete_delay_ms = c.file_delete_delay_ms;
     log.producer_expiration_ms = config_resolve_long(&chain, CONFIG_KIND_BROKER, "producer.id.expiration.ms");

@@ -67,8 +67,9 @@ static void warn_of_unused_defaults(struct replica_manager *m, const struct conf
         struct config_answer a;
         config_resolve(chain, config_find(CONFIG_KIND_TOPIC, slice_str(d->topic_key)),
                        slice_str(d->topic_key), &a);
-        struct default_line file = default_line_of_file(d, chain->file),
-                            applied = {a.synonyms[0].name, a.synonyms[0].value};
+        struct default_line file = default_line_of_file(d, chain->file), applied = {0};
+        if (a.source != CONFIG_SOURCE_DEFAULT)
+            applied = (struct default_line){a.synonyms[0].name, a.synonyms[0].value};
         bool is_dynamic = a.source < CONFIG_SOURCE_FILE;
         if (default_lines_agree(d, file, applied) || (is_dynamic && slice_is_null(file.key)))
             continue;

@@ -15,7 +15,22 @@ static bool has_kind(int8_t type)
            type == CONFIG_RESOURCE_CLIENT_METRICS;
 }
 
-static void info(void *data, const struct image *img, int8_t type, struct slice key, struct arena *arena,
+struct own_entries {
+    const struct image_config_entry *entries; // in any order
+    int32_t count;
+};
+
+static struct slice get_own(const void *data, struct slice key)
+{
+    const struct own_entries *own = data;
+    for (int32_t i = 0; i < own->count; i++)
+        if (slice_equal(own->entries[i].key, key))
+            return own->entries[i].value;
+    return SLICE_NULL;
+}
+
+static void info(void *data, const struct image *img, int8_t type, struct slice key,
+                 const struct image_config_entry *entries, int32_t count, struct arena *arena,
                  struct controller_config_info *out)
 {
     const struct server_config *config = data;
@@ -28,7 +43,9 @@ static void info(void *data, const struct image *img, int8_t type, struct slice 
     // As the controllers see it: no broker of its own, so the cluster's defaults, the file and what is built
     // in.
     chain = image_configs(img, &config->values, -1, type, SLICE_NULL);
-    chain.broker = chain.resource = (struct config_layer){NULL, NULL};
+    const struct own_entries own = {entries, count};
+    chain.broker = (struct config_layer){NULL, NULL};
+    chain.resource = (struct config_layer){get_own, &own};
     config_resolve(&chain, k, key, &answer);
     out->list = k->type == CONFIG_LIST;
     out->read_only = config_is_read_only(k);

@@ -3,6 +3,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdlib.h>
 
 #include <cmocka.h>
 
@@ -142,7 +143,7 @@ static void a_group_key_has_the_brokers_behind_it(void **state)
     assert_answer(&chain, CONFIG_KIND_CLIENT_METRICS, "match", "", CONFIG_SOURCE_DEFAULT);
 }
 
-static void a_topic_without_settings_has_kafkas_defaults(void **state)
+static void a_topic_without_settings_syncs_and_has_kafkas_other_defaults(void **state)
 {
     struct config_chain chain = {.file = &file};
     struct topic_config t;
@@ -152,7 +153,7 @@ static void a_topic_without_settings_has_kafkas_defaults(void **state)
     assert_int_equal(t.segment_jitter_ms, 0);
     assert_int_equal(t.retention_ms, 604800000);
     assert_int_equal(t.retention_bytes, -1);
-    assert_int_equal(t.flush_messages, INT64_MAX);
+    assert_int_equal(t.flush_messages, 1);
     assert_int_equal(t.flush_ms, INT64_MAX);
     assert_int_equal(t.message_bytes_max, 1048588);
     assert_int_equal(t.codec, TOPIC_CODEC_PRODUCER);
@@ -162,6 +163,62 @@ static void a_topic_without_settings_has_kafkas_defaults(void **state)
     assert_int_equal(t.timestamp_before_ms, INT64_MAX);
     assert_int_equal(t.min_insync_replicas, 1);
     assert_int_equal(t.file_delete_delay_ms, 60000);
+}
+
+static void assert_flush_count(struct config_chain chain, const char *value, enum config_source source)
+{
+    struct topic_config t;
+    topic_config_resolve(&chain, &t);
+    assert_int_equal(t.flush_messages, strtoll(value, NULL, 10));
+    assert_answer(&chain, CONFIG_KIND_TOPIC, "flush.messages", value, source);
+}
+
+static void a_flush_time_from_any_layer_ends_the_syncs_by_count(void **state)
+{
+    const struct config_chain chains[] = {
+        {.resource = LAYER("flush.ms", "1000")},
+        {.resource = LAYER("flush.ms", FLUSH_NEVER)},
+        {.broker = LAYER("log.flush.interval.ms", "1000")},
+        {.cluster = LAYER("log.flush.interval.ms", "1000")},
+        {.stored = LAYER("log.flush.interval.ms", "log.flush.interval.ms=1000")},
+        {.file = &file},
+    };
+    in_file("log.flush.scheduler.interval.ms", "1000");
+    for (size_t i = 0; i < sizeof chains / sizeof *chains; i++)
+        assert_flush_count(chains[i], FLUSH_NEVER, CONFIG_SOURCE_DEFAULT);
+    assert_answer(&chains[0], CONFIG_KIND_BROKER, "log.flush.interval.messages", "1", CONFIG_SOURCE_DEFAULT);
+    assert_answer(&chains[3], CONFIG_KIND_BROKER, "log.flush.interval.messages", FLUSH_NEVER,
+                  CONFIG_SOURCE_DEFAULT);
+}
+
+static void a_flush_count_that_is_set_holds_beside_a_flush_time(void **state)
+{
+    assert_flush_count((struct config_chain){.resource = LAYER("flush.ms", "1000"),
+                                             .cluster = LAYER("log.flush.interval.messages", "1")},
+                       "1", CONFIG_SOURCE_DYNAMIC_CLUSTER);
+    assert_flush_count((struct config_chain){.resource = LAYER("flush.messages", "1"),
+                                             .cluster = LAYER("log.flush.interval.ms", "1000")},
+                       "1", CONFIG_SOURCE_TOPIC);
+    assert_flush_count((struct config_chain){.resource = LAYER("flush.messages", FLUSH_NEVER)}, FLUSH_NEVER,
+                       CONFIG_SOURCE_TOPIC);
+}
+
+static void the_intervals_of_checkpoints_are_no_flush_keys(void **state)
+{
+    in_file("log.flush.offset.checkpoint.interval.ms", "1000");
+    in_file("log.flush.start.offset.checkpoint.interval.ms", "1000");
+    assert_flush_count((struct config_chain){.file = &file}, "1", CONFIG_SOURCE_DEFAULT);
+}
+
+static void a_files_never_holds_where_an_older_controller_has_not_stored_it(void **state)
+{
+    struct config_chain chain = {.file = &file, .stored = LAYER("other", "")};
+    in_file("log.flush.interval.messages", FLUSH_NEVER);
+    assert_flush_count(chain, "1", CONFIG_SOURCE_DEFAULT);
+    chain.stored_before_0_8 = true;
+    assert_flush_count(chain, FLUSH_NEVER, CONFIG_SOURCE_FILE);
+    in_file("log.flush.interval.messages", "1000");
+    assert_flush_count(chain, "1", CONFIG_SOURCE_DEFAULT);
 }
 
 static void a_topics_settings_are_typed(void **state)
@@ -251,7 +308,11 @@ TEST_GROUP("resolve")
         TEST(a_broker_key_shows_its_own_value_and_all_synonyms),
         TEST(a_listeners_key_falls_back_to_the_plain_one),
         TEST(a_group_key_has_the_brokers_behind_it),
-        TEST(a_topic_without_settings_has_kafkas_defaults),
+        TEST(a_topic_without_settings_syncs_and_has_kafkas_other_defaults),
+        TEST(a_flush_time_from_any_layer_ends_the_syncs_by_count),
+        TEST(a_flush_count_that_is_set_holds_beside_a_flush_time),
+        TEST(the_intervals_of_checkpoints_are_no_flush_keys),
+        TEST(a_files_never_holds_where_an_older_controller_has_not_stored_it),
         TEST(a_topics_settings_are_typed),
         TEST(a_stored_value_that_is_not_good_counts_as_not_set),
         TEST(changes_are_judged_before_they_are_stored),

@@ -21,7 +21,8 @@
 
 static unsigned looked_at; // keys that the decider has asked about
 
-static void info(void *data, const struct image *img, int8_t type, struct slice key, struct arena *arena,
+static void info(void *data, const struct image *img, int8_t type, struct slice key,
+                 const struct image_config_entry *entries, int32_t count, struct arena *arena,
                  struct controller_config_info *out)
 {
     (void)data, (void)img, (void)type, (void)arena;

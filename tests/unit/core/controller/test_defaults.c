@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "core/config/resolve.h"
 #include "core/controller/controller_defaults.h"
 #include "core/metadata/cluster_defaults.h"
 #include "core/protocol/gen/unregister_broker_request.h"
@@ -17,6 +18,8 @@
 #define WEEK "log.retention.hours=168"
 #define MONTH "log.retention.hours=720"
 #define STOCK NULL
+#define NEVER "log.flush.interval.messages=" FLUSH_NEVER
+#define EACH "log.flush.interval.messages=1"
 
 enum machine { SAME_DISK, NEW_DISK, OLD_RELEASE };
 
@@ -207,11 +210,84 @@ static void files_that_changed_during_a_downgrade_apply_after_it(void **state)
     assert_int_equal(days_on(k, 1), 30);
 }
 
+static const char *flush_count_on(struct cluster *k, broker_id id)
+{
+    const struct topic_default *d = topic_default_named(SLICE_LIT("log.flush.interval.messages"));
+    struct default_line line = broker_applied_default(k->img, image_broker(k->img, id), d);
+    return slice_is_null(line.key) ? "unset" : default_line_text(d, line, &k->arena);
+}
+
+// Leaves brokers 1 and 2 as a controller of 0.7.0 registers them, with this line stored for the count.
+static void register_as_0_7(struct cluster *k, const char *stored)
+{
+    struct slice name = SLICE_LIT("log.flush.interval.messages");
+    (void)cluster_op(k);
+    private_section_set(&k->records, cluster_section(PRIVATE_TOPIC_DEFAULTS), name, slice_str(stored));
+    cluster_commit(k);
+    for (broker_id id = 1; id <= 2; id++) {
+        const struct image_broker *b = image_broker(k->img, id);
+        for (int32_t i = 0; i < b->features_count; i++)
+            if (slice_equal_str(b->features[i].name, FEATURE_STORED_DEFAULTS))
+                ((struct image_feature_range *)(uintptr_t)b->features)[i].max = 0;
+    }
+}
+
+static void a_never_that_0_7_has_not_stored_holds_and_becomes_the_default(void **state)
+{
+    struct cluster *k = pair(state, NEVER, NEVER, SAME_DISK);
+    register_as_0_7(k, NULL);
+    assert_string_equal(flush_count_on(k, 1), NEVER);
+    controller_defaults_review(cluster_op(k), &k->records);
+    cluster_commit(k);
+    boot(k, 3, STOCK, SAME_DISK);
+    assert_string_equal(flush_count_on(k, 3), NEVER);
+}
+
+static void an_upgrade_keeps_the_never_of_one_file_and_no_move_syncs_less(void **state)
+{
+    struct cluster *k = pair(state, STOCK, NEVER, SAME_DISK);
+    register_as_0_7(k, NULL);
+    boot(k, 1, STOCK, SAME_DISK);
+    boot(k, 2, NEVER, SAME_DISK);
+    assert_string_equal(flush_count_on(k, 1), "unset");
+    assert_string_equal(flush_count_on(k, 2), NEVER);
+    assert_non_null(strstr(obstacle(k, 2), "would sync less"));
+}
+
+static void a_never_that_has_left_the_files_under_0_7_ends_with_the_upgrade(void **state)
+{
+    struct cluster *k = pair(state, STOCK, STOCK, SAME_DISK);
+    register_as_0_7(k, NEVER);
+    boot(k, 1, STOCK, SAME_DISK);
+    boot(k, 3, STOCK, SAME_DISK);
+    for (broker_id id = 1; id <= 3; id++)
+        assert_string_equal(flush_count_on(k, id), "unset");
+}
+
+static void a_new_brokers_never_does_not_end_the_syncs(void **state)
+{
+    struct cluster *k = pair(state, STOCK, STOCK, SAME_DISK);
+    boot(k, 3, NEVER, SAME_DISK);
+    assert_string_equal(flush_count_on(k, 3), "unset");
+}
+
+// Unlike an unset key, it holds in a topic that has a flush.ms.
+static void a_stated_count_of_1_is_stored_until_it_has_left_every_file(void **state)
+{
+    struct cluster *k = pair(state, EACH, EACH, SAME_DISK);
+    boot(k, 1, STOCK, SAME_DISK);
+    assert_string_equal(flush_count_on(k, 1), EACH);
+    boot(k, 2, STOCK, SAME_DISK);
+    assert_string_equal(flush_count_on(k, 1), "unset");
+}
+
 static void each_default_is_named_by_its_strongest_key_and_has_a_built_in_value(void **state)
 {
     struct cluster *k = *state;
     for (const struct topic_default *d = topic_defaults; d < topic_defaults + TOPIC_DEFAULTS; d++) {
         assert_int_equal(topic_default_place(d, slice_str(d->name)), 0);
+        if (d->order == ORDER_FLUSH) // no line means the same as its absence
+            continue;
         const char *text = default_line_text(d, (struct default_line){0}, &k->arena);
         struct default_line line = default_line_parse(slice_str(text + strlen("the built-in ")));
         assert_true(topic_default_place(d, line.key) >= 0);
@@ -250,6 +326,11 @@ TEST_GROUP("defaults")
         T(a_broker_that_joins_during_an_upgrade_follows_the_old_ones),
         T(an_upgrade_keeps_each_brokers_value_and_no_move_shortens_one),
         T(files_that_changed_during_a_downgrade_apply_after_it),
+        T(a_never_that_0_7_has_not_stored_holds_and_becomes_the_default),
+        T(an_upgrade_keeps_the_never_of_one_file_and_no_move_syncs_less),
+        T(a_never_that_has_left_the_files_under_0_7_ends_with_the_upgrade),
+        T(a_new_brokers_never_does_not_end_the_syncs),
+        T(a_stated_count_of_1_is_stored_until_it_has_left_every_file),
         T(each_default_is_named_by_its_strongest_key_and_has_a_built_in_value),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

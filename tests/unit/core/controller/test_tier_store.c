@@ -24,7 +24,8 @@ static struct uuid topic;
 static struct config_values file;
 static struct kp_commit_remote_heads_response answer;
 
-static void info(void *data, const struct image *img, int8_t type, struct slice key, struct arena *arena,
+static void info(void *data, const struct image *img, int8_t type, struct slice key,
+                 const struct image_config_entry *entries, int32_t count, struct arena *arena,
                  struct controller_config_info *out)
 {
     *out = (struct controller_config_info){.known = true};

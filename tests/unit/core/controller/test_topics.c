@@ -274,13 +274,17 @@ static void an_assignment_of_the_users_own_is_judged_and_followed(void **state)
 
 // ---- configs
 // ---------------------------------------------------------------------------------------------------
-static void info(void *data, const struct image *img, int8_t type, struct slice key, struct arena *arena,
+static void info(void *data, const struct image *img, int8_t type, struct slice key,
+                 const struct image_config_entry *entries, int32_t count, struct arena *arena,
                  struct controller_config_info *out)
 {
     (void)data, (void)img, (void)type, (void)arena;
     out->known = true;
     out->source = 5;
     out->value = slice_equal_str(key, "retention.ms") ? SLICE_LIT("604800000") : SLICE_LIT("delete");
+    for (int32_t i = 0; i < count; i++)
+        if (slice_equal(entries[i].key, key))
+            *out = (struct controller_config_info){.known = true, .source = 1, .value = entries[i].value};
 }
 
 static int validate(void *data, const struct image *img, int8_t type, struct slice name,
