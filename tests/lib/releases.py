@@ -40,6 +40,7 @@ RELEASES = [
     Release('0.4.0', '6e8dfe0', 5, 'KRAFT_0_4_TOOLS'),
     Release('0.5.0', 'dd266fb', 6, 'KRAFT_0_5_TOOLS'),
     Release('0.6.0', '79782c0', 7, 'KRAFT_0_6_TOOLS'),
+    Release('0.7.0', '39d8983', 8, 'KRAFT_0_7_TOOLS'),
 ]
 LAST = RELEASES[-1]
 BY_NAME = {release.name: release for release in RELEASES}

@@ -232,7 +232,7 @@ def test_a_partial_manifest_that_has_outlasted_its_list_stops_no_expiry(backup, 
     assert [row['intact'] for row in backup.run('verify')] == [True, True]
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_a_location_of_0_6_goes_on_and_that_release_deletes_none_of_its_files(site, tmp_path):
     def run_as_0_6(*args):
         command = [releases.release_tools('0.6.0') / 'kraft-admin', *backup.command(*args), '-b', site.bootstrap]

@@ -184,7 +184,7 @@ def test_the_offsets_of_a_transaction_are_synced_with_its_records(cluster):
     assert {row['topic'] for row in possible} - {'u'} == {'t'}
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_beside_an_old_coordinator_a_transaction_goes_on_but_no_later_epoch_decides_it(cluster):
     brokers = replicated.start(cluster, 2, extra=SETTINGS | {'transaction.state.log.num.partitions': 1, 'transaction.state.log.min.isr': 1})
     p = Producer(brokers.nodes, version=1)

@@ -12,7 +12,7 @@ from releases import release_tools, restart_as
 from sites import until, wait_equal
 from test_mirror_tiers import TIERED, values, write
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.nightly
 CONFIGS = TIERED | {'local.retention.bytes': 1}
 
 

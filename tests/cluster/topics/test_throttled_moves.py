@@ -56,8 +56,8 @@ def test_a_plan_throttles_only_its_new_replica_whatever_happens_to_the_configs(c
     assert_only_the_new_replica_is_held(brokers)
 
 
-@pytest.mark.slow
-def test_a_plan_of_the_last_release_keeps_its_throttle_through_an_upgrade(cluster):
+@pytest.mark.nightly
+def test_a_plan_of_0_6_keeps_its_throttle_through_an_upgrade(cluster):
     old, new = release_tools('0.6.0') / 'kraft-server', kraft.tool('kraft-server')
     voters, nodes = quorum.build(cluster, 1, 3, extra=replicated.SETTINGS)
     for node in voters + nodes:

@@ -157,7 +157,7 @@ def test_the_jobs_still_wait_if_the_topic_is_deleted_again_before_its_undo_ends(
     assert work(brokers, len(waiting)) == waiting
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_beside_an_older_broker_the_undo_ends_and_says_that_it_has_no_starts(cluster):
     brokers = replicated.start(cluster, 2, extra=QUEUES)
     releases.restart_as(brokers[12], releases.release_tools('0.6.0') / 'kraft-server')
@@ -187,7 +187,7 @@ def test_a_restore_sets_the_starts_also_later_and_refuses_a_namesake_of_another_
     assert work(site, len(waiting), 'again') == waiting
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_an_older_tool_does_not_restore_a_share_group_as_a_consumer_group(cluster, tmp_path):
     older = releases.release_tools('0.6.0') / 'kraft-admin'
     site = sites.Site([cluster.single(extra=sites.SINGLE | QUEUES)])
