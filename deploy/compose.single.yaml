@@ -17,7 +17,6 @@ services:
       KAFKA_ADVERTISED_LISTENERS: INTERNAL://kafka:19092,EXTERNAL://${KRAFT_HOST:-127.0.0.1}:9092
       KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT,EXTERNAL:PLAINTEXT
       KAFKA_INTER_BROKER_LISTENER_NAME: INTERNAL
-      KAFKA_LOG_FLUSH_INTERVAL_MESSAGES: 1 # so that a killed Docker engine loses nothing; see docs/prepare/syncing.md
       KRAFT_HTTP_CONSOLE: open # no token, because its port is published on localhost only
       KRAFT_HTTP_RECORDS: "true" # the console shows records
       KRAFT_HTTP_ACTIONS: "true" # and can change topics, groups and ACLs

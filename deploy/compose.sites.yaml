@@ -21,7 +21,6 @@ x-settings: &settings
   KAFKA_LISTENERS: CONTROLLER://:19093,INTERNAL://:19092,EXTERNAL://:9092
   KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT,EXTERNAL:PLAINTEXT
   KAFKA_INTER_BROKER_LISTENER_NAME: INTERNAL
-  KAFKA_LOG_FLUSH_INTERVAL_MESSAGES: 1 # so that a killed Docker engine loses nothing; see docs/prepare/syncing.md
   KRAFT_HTTP_CONSOLE: open # no token, because its ports are published on localhost only
   KRAFT_HTTP_RECORDS: "true"
 

@@ -46,7 +46,6 @@ x-broker: &broker
   KAFKA_PROCESS_ROLES: broker
   KAFKA_LISTENERS: INTERNAL://:19092,EXTERNAL://:9092
   KAFKA_INTER_BROKER_LISTENER_NAME: INTERNAL
-  KAFKA_LOG_FLUSH_INTERVAL_MESSAGES: 1 # so that a killed Docker engine loses nothing; see docs/prepare/syncing.md
 
 services:
   controller-1:

@@ -75,8 +75,9 @@ networkPolicy:
   clients: [] # who reaches port 9092, such as [{namespaceSelector: {matchLabels: {team: shop}}}]
   monitoring: [] # who reaches the metrics and the console on port 9404
 
-# Answer a write only once it is on the disk of every in-sync replica, so that it survives a power cut of all of them.
-syncWrites: false
+# Brokers answer a write only once it is on the disk of every in-sync replica, so that it survives a power cut of all of them.
+# false turns that off. true keeps it on even for a topic that has a flush.ms.
+syncWrites: null
 
 # Snapshots of the cluster in S3. The job has the brokers' service account, variables and volumes.
 backup:

@@ -70,6 +70,11 @@ def test_the_chart_has_the_version_of_the_release():
     assert set(re.findall(r'image: "(.*)"', chart.template({}))) == {f'kraft:{version}'}
 
 
+@pytest.mark.parametrize('values,counts', [({}, set()), ({'syncWrites': True}, {'1'}), ({'syncWrites': False}, {str(2 ** 63 - 1)})])
+def test_only_a_stated_sync_writes_sets_a_flush_key(values, counts):
+    assert set(re.findall(r'log\.flush\.[a-z.]+=(\d+)', chart.template(values))) == counts
+
+
 @pytest.mark.parametrize('name', VARIANTS)
 def test_lint(name, tmp_path):
     (tmp_path / 'values').write_text(json.dumps(VARIANTS[name]))

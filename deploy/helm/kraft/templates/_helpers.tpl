@@ -129,8 +129,8 @@ authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:kraft-node{{ with index .Values.config "super.users" }};{{ . }}{{ end }}
 {{- end }}
 {{- end }}
-{{- if .Values.syncWrites }}
-log.flush.interval.messages=1
+{{- if kindIs "bool" .Values.syncWrites }}
+log.flush.interval.messages={{ ternary "1" "9223372036854775807" .Values.syncWrites }}
 {{- end }}
 {{- range $key, $value := .Values.config }}
 {{- if not (kindIs "string" $value) }}
