@@ -4,6 +4,7 @@
 
 #include "core/config/check.h"
 #include "core/config/listener_config.h"
+#include "core/config/resolve.h"
 #include "core/security/sasl_config.h"
 
 static const struct finding_kind zookeeper = {
@@ -47,6 +48,11 @@ static const struct finding_kind removed_key = {FINDING_WARNING, "removed-key", 
 static const struct finding_kind ignored_key = {FINDING_NOTE, "ignored-key", NULL};
 static const struct finding_kind changed_default = {FINDING_WARNING, "changed-default",
                                                     "Set the key in the file to keep the old value."};
+static const struct finding_kind synced_writes = {
+    FINDING_WARNING, "synced-writes",
+    "Acknowledged records then survive a power cut, but each write waits for the disks, and small batches "
+    "get less throughput. To go on without that, put log.flush.interval.ms=60000 into every broker's file. "
+    "See docs/prepare/syncing.md."};
 static const struct finding_kind topic_value = {FINDING_WARNING, "topic-config",
                                                 "Correct it, or Kraft may not apply it as Kafka did."};
 
@@ -204,10 +210,22 @@ void config_review_default(struct slice name, struct slice value, const char *no
     int64_t theirs, ours;
     if (!key || !key->value || strstr(key->name, ".threads")) // Kraft sizes its pools by the cores
         return;
+    if (strcmp(key->name, "log.flush.interval.messages") == 0) // depends on other keys: config_review_syncs
+        return;
     if ((key->flags & CONFIG_OBEYED) && config_read_long(value, &theirs) &&
         config_read_long(slice_str(key->value), &ours) && theirs != ours)
         findings_add(f, &changed_default, node, "The default of %s changes from %lld to %lld", key->name,
                      (long long)theirs, (long long)ours);
+}
+
+void config_review_syncs(const struct config_values *values, const char *node, struct findings *f)
+{
+    const struct config_key *key = config_find(CONFIG_KIND_TOPIC, SLICE_LIT("flush.messages"));
+    struct config_answer count;
+    config_resolve(&(struct config_chain){.file = values}, key, slice_str(key->name), &count);
+    if (count.source == CONFIG_SOURCE_DEFAULT && slice_equal_str(count.value, "1"))
+        findings_add(f, &synced_writes, node,
+                     "Unlike Kafka, Kraft syncs every write to disk if no flush key is set");
 }
 
 void config_review_topic(struct slice name, struct slice value, const char *topic, struct findings *f)

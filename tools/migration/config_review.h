@@ -18,6 +18,9 @@ struct server_config *config_review_node(const struct config_values *values, con
 // For a key that the node does not set, with the default that it has there.
 void config_review_default(struct slice name, struct slice value, const char *node, struct findings *f);
 
+// For a broker, with all keys that are set for it: whether its topics will begin to sync.
+void config_review_syncs(const struct config_values *values, const char *node, struct findings *f);
+
 // For a key that is set on a topic.
 void config_review_topic(struct slice name, struct slice value, const char *topic, struct findings *f);
 

@@ -109,7 +109,7 @@ def test_the_steps_follow_the_layout(imitate, brokers, voters, dynamic, layout, 
     cluster.features['kraft.version'] = int(dynamic)
     report = cluster.report()
     assert (report['ready'], report['layout'], report['quorum']) == (True, layout, 'dynamic' if dynamic else 'static')
-    assert not found(report, 'warning')
+    assert found(report, 'warning') == {'synced-writes': [f'node {node}' for node in brokers]}
     assert re.search(steps, ' '.join(report['steps']))
 
 
@@ -145,9 +145,19 @@ def test_everything_in_the_way_is_named_at_once(imitate):
         'tiered-topic': ['t'], 'short-isr': ['t-1'], 'offline-partition': ['t-2'], 'share-group': ['jobs?[2J'],
         'offline-log-dir': ['node 4', 'node 5'], 'future-replica': ['t-0'], 'reassignment': ['t-1']}
     assert set(found(report, 'warning')) == {'old-clients', 'even-voters', 'metrics-plugin', 'tiered-storage', 'old-message-format', 'changed-default',
-                                             'topic-config', 'removed-key', 'one-replica', 'no-spare-replica'}
+                                             'synced-writes', 'topic-config', 'removed-key', 'one-replica', 'no-spare-replica'}
     assert found(report, 'note')['controller-config'] == ['node 2']
     assert 'mechanism GSSAPI' not in str(report) and 'delegation' not in str(report)
+
+
+@pytest.mark.parametrize('key', ['log.flush.interval.messages', 'log.flush.interval.ms', 'log.flush.scheduler.interval.ms'])
+def test_only_brokers_without_a_flush_key_are_told_that_they_will_sync(imitate, key):
+    cluster = imitate([4, 5], [1])
+    cluster.defaults = {'log.flush.interval.messages': str(2**63 - 1)} if key.endswith('.ms') else {}
+    cluster.settings[4] = {key: '60000'}
+    report = cluster.report()
+    assert found(report, 'warning') == {'synced-writes': ['node 5']}
+    assert 'log.flush.interval.ms=60000' in str(report)
 
 
 def test_share_groups_move_if_their_state_is_in_kafkas_own_topic(imitate):
@@ -156,10 +166,10 @@ def test_share_groups_move_if_their_state_is_in_kafkas_own_topic(imitate):
     cluster.groups = [{'groupId': 'jobs', 'groupType': 'Share'}]
     cluster.settings[1] = {'group.share.assignors': 'simple'}
     report = cluster.report()
-    assert report['ready'] and not found(report, 'warning')
+    assert report['ready'] and set(found(report, 'warning')) == {'synced-writes'}
     cluster.settings[1] = {'group.share.assignors': 'a.Assignor', 'group.share.persister.class.name': 'a.Persister'}
     report = cluster.report()
-    assert (found(report, 'blocker'), found(report, 'warning')) == ({'share-state-plugin': ['node 1']}, {'plugin': ['node 1']})
+    assert (found(report, 'blocker'), found(report, 'warning')) == ({'share-state-plugin': ['node 1']}, {'plugin': ['node 1'], 'synced-writes': ['node 1']})
 
 
 @pytest.mark.parametrize(('moved', 'uncounted', 'left'), [([2], 2, '(3, 1)'), ([1, 2], 3, '(3)')])
@@ -167,7 +177,7 @@ def test_a_move_that_is_under_way_is_not_blocked_by_its_mixed_quorum(imitate, mo
     cluster = imitate([1, 2, 3], [1, 2, 3])
     cluster.moved, cluster.behind = moved, [uncounted]
     report = cluster.report()
-    assert report['ready'] and found(report, 'warning') == {'mixed-quorum': [f'node {uncounted}']}
+    assert report['ready'] and found(report, 'warning') == {'mixed-quorum': [f'node {uncounted}'], 'synced-writes': [f'node {node}' for node in (1, 2, 3) if node not in moved]}
     assert left in ' '.join(report['steps'])
     cluster.behind = [2, 3]
     assert found(cluster.report(), 'blocker') == {'voter-behind': [f'node {5 - uncounted}']}
@@ -235,7 +245,7 @@ def test_real_kafka_is_checked_and_runs_on_what_adopt_converts(cluster):
     kraft.admin(node.address, 'produce', '--topic', 'old', input='x\n')
     report = json.loads(kraft.admin(node.address, 'migrate', 'check', '--output', 'json').stdout)
     assert (report['layout'], report['quorum'], report['nodes'][0]['software']) == ('single-node', 'dynamic', 'kafka')
-    assert not found(report, 'warning')
+    assert set(found(report, 'warning')) == {'synced-writes'}
     assert 'The node is running' in legacy.adopt(node.config, status=1)
     stop_kafka(node)
 
