@@ -86,6 +86,7 @@ public final class NodeProcess {
 
     private String writeConfig() throws IOException {
         Map<String, String> adapted = new TreeMap<>(properties);
+        adapted.putIfAbsent("log.flush.interval.messages", Long.toString(Long.MAX_VALUE)); // Kafka's default, which the tests expect
         adaptFile.accept(adapted);
         Properties file = new Properties();
         file.putAll(adapted);
