@@ -35,8 +35,8 @@ def test_topics_and_their_writers(site):
     with site.page('previews') as page:
         page.until('topics alter', figures=['100 records'])
     with site.page('syncing') as page:
-        page.run('configs alter')
         page.until('configs describe', figures=[r'flush.messages +1 '])
+        page.run('configs alter')
 
 
 def test_filters(site):
