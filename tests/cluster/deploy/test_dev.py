@@ -106,6 +106,15 @@ def test_a_killed_server_leaves_nothing_and_follows_no_link(temporary, tmp_path)
     assert (tmp_path / 'precious/file').read_text() == 'kept'
 
 
+@pytest.mark.parametrize('options', [[], ['--data', 'kept']], ids=['temporary', 'kept'])
+def test_only_a_kept_directory_is_synced(options):
+    with dev(*options) as server:
+        kraft.admin(server.address, 'topics', 'create', 'orders')
+        kraft.admin(server.address, 'produce', 'orders', input='tea\n')
+        assert ('1' in kraft.admin(server.address, 'configs', 'describe', 'orders', '--key', 'flush.messages').stdout.split()) == bool(options)
+        kraft.wait_for('a journal only for kept data', lambda: Path(server.data, 'node-1/kraft-journal').exists() == bool(options))
+
+
 def test_a_kept_directory_comes_back_on_other_ports():
     with dev('--data', 'new/my data') as server:
         assert 'add --auto-create' in kraft.admin(server.address, 'produce', 'orders', input='tea\n', check=False).stderr
