@@ -17,6 +17,8 @@ BUILD = os.environ.get('KRAFT_BUILD', os.path.join(TOP, 'build'))
 SHARED = os.environ.get('KRAFT_SHARED', os.path.join(TOP, '..', 'shared'))  # what was recorded from Apache Kafka
 HOST = '127.0.0.1'
 STORED_PORTS = range(17100, 17120)  # the clusters in tests/releases/ have these in their metadata
+UNSYNCED = {'log.flush.interval.messages': 2**63 - 1}  # Kafka's default, for the tests of what that can lose
+UNSYNCED_TOPIC = {'flush.messages': 2**63 - 1}
 SANITIZED = any(k in os.environ for k in ('ASAN_OPTIONS', 'TSAN_OPTIONS'))  # memory is then not measured
 
 

@@ -155,7 +155,7 @@ def test_a_topic_that_was_created_again_begins_a_series_and_the_restore_asks_whi
 
 @pytest.mark.parametrize('since', [[b'other', b'more'], pytest.param([], marks=pytest.mark.slow)])
 def test_a_log_that_was_truncated_begins_a_series(cluster, tmp_path, since):
-    site = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+    site = sites.Site([cluster.single(extra=sites.SINGLE | kraft.UNSYNCED)])
     backup = Backup(site, tmp_path / 'backup')
     filled(site, 't', b'kept', b'lost')
     backup.create('t')

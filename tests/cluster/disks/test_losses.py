@@ -39,9 +39,9 @@ def possible_losses(node):
     return sum(problem['count'] for problem in problems if problem['problem'] == 'unclean_shutdown')
 
 
-def one_node(cluster):
+def one_node(cluster, extra=None):
     """Its only replica of t-0 has three batches of one record."""
-    node = cluster.single(extra={'metadata.log.dir': os.path.join(cluster.root, 'metadata')})
+    node = cluster.single(extra={'metadata.log.dir': os.path.join(cluster.root, 'metadata'), **(extra or {})})
     brokers = replicated.Brokers([node])
     brokers.create_topic('t', [[1]])
     for _ in range(3):
@@ -100,7 +100,7 @@ def test_an_only_replica_that_returns_with_less_is_listed_until_that_is_confirme
 
 
 def test_a_crash_that_proves_nothing_is_one_warning(cluster):
-    node, brokers = one_node(cluster)
+    node, brokers = one_node(cluster, kraft.UNSYNCED)
     brokers.create_topic('u', [[1]] * 3)
     lose_power(node)
     report = health(node.start())
@@ -116,7 +116,7 @@ def wait_for_promises(node):
 
 
 def test_a_power_cut_leaves_a_possible_loss_only_for_topics_that_may_have_had_unsynced_records(cluster):
-    node, brokers = one_node(cluster)
+    node, brokers = one_node(cluster, kraft.UNSYNCED)
     for topic in 'flushed', 'no-longer':
         brokers.create_topic(topic, [[1]], {'flush.messages': 1})
         brokers.produce(topic, wire.batch())
@@ -147,7 +147,7 @@ def test_a_log_that_has_moved_to_another_disk_keeps_its_promise(cluster):
 
 
 def test_a_file_is_offered_only_for_records_that_the_log_lacks(cluster):
-    node, brokers = one_node(cluster)
+    node, brokers = one_node(cluster, kraft.UNSYNCED)
     lose_power(node)
     shutil.copy(Path(node.data, SEGMENT), Path(node.data, 't-0', f'{0:020}.replaced-1.cutoff'))
     assert 'cutoff' not in kraft.admin(node.start().address, 'losses').stdout
@@ -207,7 +207,7 @@ def test_a_wait_for_health_ends_at_a_loss(cluster):
 @pytest.mark.parametrize('synced', [False, True])
 def test_a_power_cut_that_lost_nothing_needs_no_person_and_leaves_no_file(cluster, synced):
     brokers = replicated.start(cluster, 2)
-    brokers.create_topic('t', [[11, 12]], {'flush.messages': 1} if synced else {})
+    brokers.create_topic('t', [[11, 12]], {} if synced else kraft.UNSYNCED_TOPIC)
     for _ in range(20):
         brokers.produce('t', wire.batch([bytes([1]) * 1000]))
     for node in brokers.nodes if synced else ():
@@ -390,7 +390,7 @@ def test_crashes_restarts_a_wiped_follower_and_a_move_list_nothing(cluster):
 
 
 def test_confirming_needs_alter_on_the_cluster_and_is_audited(cluster):
-    node = guarded.Node(cluster, ['reader', 'operator'])
+    node = guarded.Node(cluster, ['reader', 'operator'], kraft.UNSYNCED)
     node.allow('reader', 'describe', '--cluster')
     node.allow('operator', 'alter', '--cluster')
     node.create_topic('t')

@@ -126,7 +126,7 @@ def test_an_idle_follower_copies_again_what_a_load_has_cut_off(cluster):
 
 
 def test_a_hung_directory_does_not_hold_up_the_elections_of_another(cluster):
-    brokers = start(cluster, **{'kraft.log.dir.stall.timeout.ms': 600000})
+    brokers = start(cluster, **{'kraft.log.dir.stall.timeout.ms': 600000}, **kraft.UNSYNCED)
     node, second = brokers[12], Path(cluster.root, 'second')
     node.stop()
     node.extra = {**node.extra, 'log.dirs': f'{node.data},{second}'}

@@ -81,7 +81,7 @@ def test_the_last_leader_does_not_erase_its_followers_after_losing_its_log(clust
 
 
 def test_the_last_known_leader_takes_over_after_all_replicas_lost_power(cluster):
-    brokers = start(cluster)
+    brokers = start(cluster, **kraft.UNSYNCED)
     for node in brokers.nodes:
         node.kill()
         node.reboot()

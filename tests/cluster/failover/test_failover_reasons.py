@@ -64,7 +64,7 @@ def test_the_controller_tells_a_crash_from_a_shutdown(cluster):
 def test_an_unclean_election_is_over_soon_and_is_the_reason_only_where_it_happened(cluster):
     brokers = start(cluster, {'kraft.failover.silence.ms': 0})
     controller, = brokers.controllers
-    brokers.create_topic('single', [[13]])
+    brokers.create_topic('single', [[13]], kraft.UNSYNCED_TOPIC)
     brokers.produce('single', wire.batch())
     brokers[13].kill()
     brokers.wait_isr('t', [11, 12])

@@ -15,9 +15,11 @@ pytestmark = pytest.mark.skipif(not os.access('/dev/shm', os.W_OK), reason='/dev
 
 
 def crash_all(cluster, min_isr, between=lambda brokers: None):
-    """Writes a record to each of three partitions, calls `between`, writes another and kills all nodes at one moment."""
+    """Writes a record to each of three partitions, calls `between`, writes another and kills all nodes at one moment.
+
+    No write is synced, so only the checkpoint in shared memory can prove that a log is whole."""
     nodes, _ = quorum.build(cluster, 3, combined=True, extra={**replicated.SETTINGS, 'min.insync.replicas': min_isr,
-                                                             'broker.session.timeout.ms': 3000})
+                                                             'broker.session.timeout.ms': 3000, **kraft.UNSYNCED})
     kraft.start_all(nodes)
     brokers = replicated.Brokers(nodes)
     kraft.wait_for('complete list of brokers', lambda: all(len(kraft.live_brokers(node.port)) == 3 for node in nodes))
@@ -98,7 +100,7 @@ def test_a_disk_from_before_a_topic_was_created_again_is_no_proof(cluster, has_s
 
 def test_another_logs_block_is_set_aside_and_a_torn_one_keeps_its_records(cluster):
     """One whose offsets fit can pass for valid data; see docs/internals/storage.md."""
-    brokers = replicated.start(cluster, brokers=1)
+    brokers = replicated.start(cluster, brokers=1, extra=kraft.UNSYNCED)
     node = brokers[11]
     values = {'source': b'other', 'longer-batches': b'mine, longer', 'torn': b'mine'}
     for topic, value in values.items():

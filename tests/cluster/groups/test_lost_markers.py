@@ -11,7 +11,7 @@ import wire
 from releases import release_tools, restart_as
 from txn_wire import FENCED, STATE_TOPIC, Producer, read
 
-SETTINGS = {'transaction.state.log.num.partitions': 2, 'offsets.topic.num.partitions': 1}
+SETTINGS = kraft.UNSYNCED | {'transaction.state.log.num.partitions': 2, 'offsets.topic.num.partitions': 1}
 NOT_ENOUGH_REPLICAS = 19
 
 

@@ -174,7 +174,7 @@ def vanished_only_copy(cluster, operator):
 
 @case('unclean_shutdown', slow=False)
 def power_cut_without_syncs(cluster, operator):
-    node, _ = test_losses.one_node(cluster)
+    node, _ = test_losses.one_node(cluster, kraft.UNSYNCED)
     test_losses.lose_power(node)
     assert operator.sees(node.start()) == 'a crash may have cost 1 partition its unsynced records'
     assert 'in a crash' in operator.follows()

@@ -201,7 +201,7 @@ def test_the_plan_warns_of_tombstones_that_may_be_gone(east, west):
 @pytest.mark.parametrize('policy', ['delete', 'compact'])
 def test_the_tail_begins_where_the_source_has_reused_the_offsets_of_lost_records(east, west, policy):
     name = f'reused-{policy}'
-    mirrored(east, west, name, {'cleanup.policy': policy})
+    mirrored(east, west, name, {'cleanup.policy': policy} | kraft.UNSYNCED_TOPIC)
     segment, = Path(east[1].data, f'{name}-0').glob('*.log')
     flushed = segment.stat().st_size
     for key in b'a', b'b':

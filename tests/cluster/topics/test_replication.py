@@ -15,7 +15,7 @@ NOT_ENOUGH_REPLICAS = 19
 BROKER_RESOURCE = 4
 
 
-@pytest.mark.parametrize('configs', [{}, {'flush.messages': 1}], ids=['page-cache', 'flushed'])
+@pytest.mark.parametrize('configs', [kraft.UNSYNCED_TOPIC, {}], ids=['page-cache', 'flushed'])
 def test_acknowledged_batches_are_on_every_replica(cluster, configs):
     brokers = replicated.start(cluster, extra={'num.replica.fetchers': 2})
     brokers.create_topic('t', [ALL[i % 3:] + ALL[:i % 3] for i in range(6)], configs)

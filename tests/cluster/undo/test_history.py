@@ -151,7 +151,7 @@ def test_a_topic_that_refuses_its_records_does_not_hold_up_the_others(cluster):
 
 
 def test_a_power_cut_is_one_entry_with_nothing_to_bring_back(cluster):
-    node, brokers = test_losses.one_node(cluster)
+    node, brokers = test_losses.one_node(cluster, kraft.UNSYNCED)
     brokers.create_topic('u', [[1]] * 3)
     test_losses.lose_power(node)
     entry, = history(node.start())
@@ -217,7 +217,7 @@ def test_the_tail_of_a_failback_goes_once_to_the_cluster_that_is_mirrored(cluste
 
 
 def test_the_console_lists_undoes_and_accepts(cluster):
-    node = monitoring.single(cluster, viewing.ACTIONS_ON)
+    node = monitoring.single(cluster, viewing.ACTIONS_ON | kraft.UNSYNCED)
     brokers, viewer = replicated.Brokers([node]), viewing.Viewer(node)
     for topic in 't', 'u':
         brokers.create_topic(topic, [[1]])
