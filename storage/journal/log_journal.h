@@ -41,9 +41,9 @@ bool log_journal_is_needed_by(const struct partition_log *log); // no lock
 // Frees the entries that no log needs, by a record with the ring's new tail. That record also has what was
 // added since the last write. A draining journal that no log needs becomes drained. Slow.
 int log_journal_review(struct log_dir *d, struct errmsg *msg);
-// Ends the reliance of a log on the journal, also on a full disk. `lock` is as in log_prepare.h, or NULL. Any
-// thread; slow.
-int log_journal_flush(struct partition_log *log, struct mutex *lock, struct errmsg *msg);
+// Ends the reliance of all logs on a draining journal by a sync of the file system, which unlike a flush
+// needs no room for side files. Any thread; slow.
+int log_journal_sync_away(struct log_dir *d, struct errmsg *msg);
 
 // ---- inside storage/log and storage/journal ---------------------------------------------------------------
 // A log's entries. Positions are those of storage/journal/journal_record.h, and 0 stands for none.
@@ -76,6 +76,9 @@ void log_journal__drop_kept(struct partition_log *log);
 uint64_t log_journal__position(const struct log_dir *d); // the ring's head; 0 before the first journal
 // Ends a flush that began at position `began`. `covered`: the flush took all the log's entries until then.
 void log_journal__flushed(struct partition_log *log, uint64_t began, bool covered);
+// Ends the reliance of a log on the journal, also on a full disk. `lock` is as in log_prepare.h, or NULL.
+// Slow.
+int log_journal__flush(struct partition_log *log, struct mutex *lock, struct errmsg *msg);
 // Durably invalidates the log's entries, whether or not it still needs them. Slow.
 int log_journal__invalidate(struct partition_log *log, struct errmsg *msg);
 // An invalidation in two steps, so that one write serves many logs. The second step needs no lock.

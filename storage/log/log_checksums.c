@@ -276,7 +276,7 @@ int plog_note_start(struct partition_log *log, struct mutex *lock)
     if (!plog__active(log) || log->no_producers || log_dir_is_offline(log->dir) ||
         start == log->loaded->checksums.start)
         return 0;
-    int rc = start > plog_recovery_point(log) ? log_journal_flush(log, lock, NULL) : 0;
+    int rc = start > plog_recovery_point(log) ? log_journal__flush(log, lock, NULL) : 0;
     if (rc)
         return rc;
     struct errmsg why = {""};

@@ -500,7 +500,7 @@ static int retire(struct partition_log *log, const char *uuid_text, enum log_dir
     (void)snprintf(name, sizeof(name), "%s-%d", log->topic, (int)log->partition);
     bool on_disk = log->on_disk;
     // A stray is kept, and the source of a move counts until it is renamed.
-    int rc = durable ? log_journal_flush(log, NULL, msg) : 0;
+    int rc = durable ? log_journal__flush(log, NULL, msg) : 0;
     if (rc == 0)
         rc = (durable ? log_journal__invalidate : log_journal__invalidate_later)(log, msg);
     if (rc) { // a replay would bring the log back, so it stays

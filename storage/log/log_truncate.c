@@ -155,7 +155,7 @@ static void forget_cut_damage(struct partition_log *log)
 // The journal must not bring back what was cut, and the records in front of that must not depend on it.
 static int leave_journal(struct partition_log *log, struct errmsg *msg)
 {
-    int rc = log_journal_flush(log, NULL, msg);
+    int rc = log_journal__flush(log, NULL, msg);
     return rc ? rc : log_journal__invalidate(log, msg);
 }
 

@@ -198,7 +198,7 @@ int kept_log_retire(struct partition_log *log, const struct kept_log_name *name,
     struct log_dir *d = log->dir;
     char id[ID_DIGITS + 1], folder[LAYOUT_PATH_BYTES];
     format_id(name, id);
-    (void)log_journal_flush(log, NULL, msg); // the retirement cancels its entries
+    (void)log_journal__flush(log, NULL, msg); // the retirement cancels its entries
     struct kept_log_offsets offsets = {plog_start_offset(log), plog_end_offset(log), watermark,
                                        plog_recovery_point(log), loss};
     bool has_files = log->on_disk;

@@ -38,7 +38,7 @@ struct flusher {
     struct node_job sweep;
     atomic_uint sweeps_asked; // since the running sweep was started; 0: none runs
     mono_us together_from;    // the lanes do not sync the file system before; under the lock
-    atomic_bool stopping;     // a sync of the file system marks no more logs
+    atomic_bool stopping;     // background work marks no more logs
 };
 
 // ---- one partition ----------------------------------------------------------------------------------------
@@ -132,10 +132,10 @@ int16_t replica_flush_partition(struct partition *p, struct wake_list *wl)
 
 // ---- many partitions --------------------------------------------------------------------------------------
 
-static bool mark(const struct flusher *f, struct partition *p)
+// The caller has the partition's I/O lock, which this releases.
+static bool mark_and_unlock(const struct flusher *f, struct partition *p)
 {
     bool marked = true;
-    mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
     if (p->log != NULL && plog_dir(p->log) == f->dir) {
         plog_prepare_flush(p->log, &p->lock);
@@ -146,12 +146,9 @@ static bool mark(const struct flusher *f, struct partition *p)
     return marked;
 }
 
-bool flusher_flush_together(struct flusher *f, struct partition *const *partitions, size_t count)
+static bool sync_marked(struct flusher *f, struct partition *const *partitions, size_t count)
 {
-    mutex_lock(&f->together);
-    bool marked_all = true;
-    for (size_t i = 0; i < count && !atomic_load(&f->stopping); i++)
-        marked_all &= mark(f, partitions[i]);
+    MUST_HOLD(&f->together);
     bool synced = !log_dir_is_offline(f->dir) && log_dir_sync_all(f->dir, NULL) == 0;
     for (size_t i = 0; i < count; i++) {
         struct partition *p = partitions[i];
@@ -161,6 +158,18 @@ bool flusher_flush_together(struct flusher *f, struct partition *const *partitio
         note_flushed_locked(p);
         mutex_unlock(&p->lock);
     }
+    return synced;
+}
+
+bool flusher_flush_together(struct flusher *f, struct partition *const *partitions, size_t count)
+{
+    mutex_lock(&f->together);
+    bool marked_all = true;
+    for (size_t i = 0; i < count && !atomic_load(&f->stopping); i++) {
+        mutex_lock(&partitions[i]->io_lock);
+        marked_all &= mark_and_unlock(f, partitions[i]);
+    }
+    bool synced = sync_marked(f, partitions, count);
     mutex_unlock(&f->together);
     return marked_all && synced;
 }
@@ -240,7 +249,8 @@ static void end_together(struct partition *p)
     group_sync_release(p);
 }
 
-// Called and returns with the flusher's lock held. After a failure, the partitions are flushed one by one.
+// Called and returns with the flusher's lock held. A partition whose files are in use would hold up all the
+// others, so it gets no mark and asks again. After a failure, the partitions are flushed one by one.
 static void sync_queue(struct flusher *f)
 {
     size_t count = f->queued;
@@ -252,7 +262,10 @@ static void sync_queue(struct flusher *f)
     }
     f->queued = 0;
     mutex_unlock(&f->lock);
-    bool is_done = flusher_flush_together(f, all, count);
+    bool marked_all = true;
+    for (size_t i = 0; i < count; i++)
+        marked_all &= !mutex_try_lock(&all[i]->io_lock) || mark_and_unlock(f, all[i]);
+    bool is_done = sync_marked(f, all, count) && marked_all;
     for (size_t i = 0; is_done && i < count; i++)
         end_together(all[i]);
     mutex_lock(&f->lock);
@@ -263,17 +276,34 @@ static void sync_queue(struct flusher *f)
     mem_free((void *)all);
 }
 
+// Called and returns with the flusher's lock held. Lanes that each waited with a part of the queue for their
+// turn at the file system would sync it many times in a row. So only one does, and the others take single
+// logs.
+static bool try_sync_queue(struct flusher *f)
+{
+    if (f->queued <= LONG_QUEUE || node_clock(f->manager->env->node) < f->together_from)
+        return false;
+    mutex_unlock(&f->lock);
+    bool has_turn = mutex_try_lock(&f->together);
+    mutex_lock(&f->lock);
+    if (!has_turn)
+        return false;
+    if (f->queued > 0)
+        sync_queue(f);
+    mutex_unlock(&f->lock);
+    mutex_unlock(&f->together);
+    mutex_lock(&f->lock);
+    return true;
+}
+
 static void run_lane(struct node_job *j)
 {
     struct lane *lane = LIST_ENTRY(j, struct lane, job);
     struct flusher *f = lane->flusher;
     mutex_lock(&f->lock);
-    while (f->queued > 0) {
-        if (f->queued > LONG_QUEUE && node_clock(f->manager->env->node) >= f->together_from)
-            sync_queue(f);
-        else
+    while (f->queued > 0)
+        if (!try_sync_queue(f) && f->queued > 0)
             sync_next(f);
-    }
     lane->busy = false;
     mutex_unlock(&f->lock);
 }

@@ -75,26 +75,13 @@ static bool is_pressed(const struct log_dir *dir)
     return used > size / 8 * 5 || log_journal_state(dir) == JOURNAL_DRAINING;
 }
 
-// A flush needs room for side files. Without this, a disk that others have filled would never get the
-// journal's room back.
-static bool flush_on_full_disk(struct partition *p)
-{
-    mutex_lock(&p->io_lock);
-    mutex_lock(&p->lock);
-    int err = p->log != NULL ? log_journal_flush(p->log, &p->lock, NULL) : 0;
-    mutex_unlock(&p->lock);
-    mutex_unlock(&p->io_lock);
-    return err == 0;
-}
-
 static void flush_one_by_one(void *data, unsigned thread)
 {
     struct relying *r = data;
     const struct journal_keeper *k = r->keeper;
     for (size_t i; (r->hurries || !is_pressed(k->dir)) && (i = atomic_fetch_add(&r->next, 1)) < r->count;) {
         struct partition *p = r->partitions[i];
-        if (relies_on_journal(k, p) && !replica_flush_to_end(p) &&
-            !(log_journal_state(k->dir) == JOURNAL_DRAINING && flush_on_full_disk(p)))
+        if (relies_on_journal(k, p) && !replica_flush_to_end(p))
             atomic_store(&r->has_failed, true);
     }
 }
@@ -118,7 +105,10 @@ static void free_journal(struct journal_keeper *k)
     if (left > 0 &&
         (left < TOGETHER_LOGS_MIN || !flusher_flush_together(k->flusher, r.partitions + done, left)))
         flush_on_threads(&r, left);
-    if (atomic_load(&r.has_failed))
+    // A flush needs room for side files, so a disk that others have filled would never get the journal's
+    // back.
+    if (atomic_load(&r.has_failed) &&
+        (log_journal_state(k->dir) != JOURNAL_DRAINING || log_journal_sync_away(k->dir, NULL) != 0))
         k->not_before = node_clock(k->manager->env->node) + FREE_RETRY_US;
     for (size_t i = 0; i < r.count; i++)
         partition_unref(r.partitions[i]);

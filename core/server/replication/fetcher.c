@@ -42,12 +42,21 @@ bool fetcher__may_log(struct fetcher *f)
     return log_limit_allow(&f->log_limit, node_now(f->loop), LOG_PERIOD_US, LOG_LINES, NULL);
 }
 
+// The partitions of a bulk fetcher may or may not sync. Those of a catch-up do not wait for their syncs.
+static bool syncs(const struct fetcher *f)
+{
+    return f->kind == FETCHER_SYNCED || f->kind == FETCHER_BULK;
+}
+
 mono_us fetcher__round_trip_of_set(const struct fetcher *f)
 {
     mono_us least = f->round_trip;
-    for (unsigned kind = 0; kind < FETCHER_KINDS; kind++)
-        if (f->set[kind].round_trip > 0 && f->set[kind].round_trip < least)
-            least = f->set[kind].round_trip;
+    for (const struct fetcher *o = f->set; o < f->set + FETCHER_KINDS; o++) {
+        // Where all fetches but the first are a pipeline, that first one may have been a long poll.
+        mono_us own = syncs(o) && o->pipeline.samples > 0 ? o->pipeline.round_trip : o->round_trip;
+        if (own > 0 && own < least)
+            least = own;
+    }
     return least;
 }
 
@@ -103,12 +112,6 @@ static bool needs_idle_line(const struct fetcher *f)
 {
     bool gives_away = f->owner->has_surplus && fetcher__has_fetched(f);
     return gives_away || asks_for_offsets(f) || fetcher__has(f, FOLLOWED_CROSSING);
-}
-
-// The partitions of a bulk fetcher may or may not sync. Those of a catch-up do not wait for their syncs.
-static bool syncs(const struct fetcher *f)
-{
-    return f->kind == FETCHER_SYNCED || f->kind == FETCHER_BULK;
 }
 
 static struct kp_pipeline_request plan_fetches(struct fetcher *f)

@@ -226,12 +226,12 @@ void followed__want_flush(struct followed *e)
 {
     struct disk_task *t = e->task;
     if (t == NULL) {
+        bool reports_part = e->state == FOLLOWED_SYNCING && e->synced.offset < e->at.log_end;
         t = e->task = task_new(e, 0);
         t->waiter = (struct waiter){.home = &e->fetcher->home->data->woken, .wake = flush_done};
         t->flush = (struct partition_ack){.waiter = &t->waiter,
                                           .partition = t->partition,
-                                          .last_offset = e->state == FOLLOWED_SYNCING ? e->synced.offset
-                                                                                      : e->at.log_end - 1,
+                                          .last_offset = reports_part ? e->synced.offset : e->at.log_end - 1,
                                           .epoch = e->at.epoch};
     }
     if (!list_is_linked(&t->due_link))

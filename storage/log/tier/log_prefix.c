@@ -113,7 +113,7 @@ int plog__prefix_write(struct partition_log *log, struct mutex *lock, struct err
     int rc = plog__need_online(log, msg);
     if (rc || !log->prefix || !log->prefix->epochs.dirty || !log->on_disk)
         return rc;
-    if (lock && (rc = log_journal_flush(log, lock, msg)) != 0) // the file has the log start
+    if (lock && (rc = log_journal__flush(log, lock, msg)) != 0) // the file has the log start
         return rc;
     struct strbuf text;
     remote_prefix_format(log->prefix, &text);

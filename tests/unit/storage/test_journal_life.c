@@ -109,15 +109,31 @@ static void it_stays_while_a_log_relies_on_it(void **unused)
     log_journal_drain(s.dir);
     store_fill(&s, t, 1, 1);
     assert_int_equal(sync_through_journal(), JOURNAL_BYPASS);
-    assert_int_equal(log_journal_review(s.dir, NULL) | log_journal_remove(s.dir, NULL), 0);
+    assert_int_equal(log_journal_review(s.dir, NULL), 0);
+    assert_int_equal(log_journal_remove(s.dir, NULL), 0);
     assert_int_equal(log_journal_state(s.dir), JOURNAL_DRAINING);
+    cut_power_and_expect(0, 3);
+}
+
+static void it_is_drained_on_a_disk_without_room_for_a_flush(void **unused)
+{
+    append_synced(3);
+    vfs_faulty_set_capacity(s.disk, 1);
+    log_journal_drain(s.dir);
+    assert_int_equal(plog_flush_all(t, NULL), ERR_NOSPACE);
+    assert_int_equal(log_journal_sync_away(s.dir, NULL), 0);
+    assert_int_equal(log_journal_review(s.dir, NULL), 0);
+    assert_int_equal(log_journal_remove(s.dir, NULL), 0);
+    assert_false(vfs_faulty_exists(s.disk, JOURNAL));
+    vfs_faulty_set_capacity(s.disk, 0);
     cut_power_and_expect(0, 3);
 }
 
 static void drain(void)
 {
     log_journal_drain(s.dir);
-    assert_int_equal(plog_flush_all(t, NULL) | log_journal_review(s.dir, NULL), 0);
+    assert_int_equal(plog_flush_all(t, NULL), 0);
+    assert_int_equal(log_journal_review(s.dir, NULL), 0);
     assert_int_equal(log_journal_state(s.dir), JOURNAL_DRAINED);
 }
 
@@ -141,7 +157,8 @@ static void a_crash_during_its_replacement_is_no_damage_and_undoes_no_truncation
             assert_int_equal(begin(NULL), 0);
             append_synced(3);
             drain();
-            assert_int_equal(plog_truncate_to(t, 2, NULL) | plog_flush_all(t, NULL), 0);
+            assert_int_equal(plog_truncate_to(t, 2, NULL), 0);
+            assert_int_equal(plog_flush_all(t, NULL), 0);
             vfs_faulty_fail(s.disk, VFS_CALL_ANY, n, ERR_NOSPACE, true, seed % 2);
             if (log_journal_remove(s.dir, NULL) == 0)
                 (void)log_journal_create(s.dir, 2ULL * JOURNAL_BYTES_MIN, 44, NULL);
@@ -210,6 +227,7 @@ TEST_GROUP("journal_life")
         TEST(it_is_small_on_a_small_or_crowded_volume),
         TEST(it_no_longer_suits_when_room_runs_out_or_a_much_larger_one_fits),
         TEST(it_stays_while_a_log_relies_on_it),
+        TEST(it_is_drained_on_a_disk_without_room_for_a_flush),
         TEST(one_of_another_size_takes_its_place),
         cmocka_unit_test(a_crash_during_its_replacement_is_no_damage_and_undoes_no_truncation),
         TEST(its_creation_writes_only_the_header),
