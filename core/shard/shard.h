@@ -79,6 +79,7 @@ struct shard {
     // Outputs.
     int64_t bytes;               // memory of the state; the state machine keeps it up to date
     struct journal journal;      // records to append
+    uint32_t unhurried;          // of those, how many may wait for a later one; the driver resets it
     struct list held;            // calls that a later step will answer
     struct list answered;        // calls whose answer is ready
     struct list resumed;         // deferred calls to run again

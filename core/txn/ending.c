@@ -82,6 +82,7 @@ static void complete(struct shard *s, struct txn *t)
     }
     t->defers = false;
     txn_enter(s, t, t->state == TXN_PREPARE_COMMIT ? TXN_COMPLETE_COMMIT : TXN_COMPLETE_ABORT, producer_id);
+    s->unhurried++; // without this record, the next coordinator only repeats the markers
 }
 
 // ---- markers

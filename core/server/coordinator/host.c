@@ -108,6 +108,8 @@ void host_begin_step(struct host *h)
 static void wait_for(struct host *h, struct visit *v, int64_t ms)
 {
     v->deadline = host_now(h) + ms;
+    if (h->shard && v->call.position > h->written)
+        h->shard->unhurried = 0; // this answer waits for them
     list_add_tail(&h->waiting, &v->call.link);
 }
 
@@ -201,6 +203,8 @@ void host_arm_timer(struct host *h)
 {
     int64_t now = host_now(h);
     int64_t due = h->retry_at != 0 ? h->retry_at : now + SLEEP_MS_MAX;
+    if (h->flush_at != 0 && h->flush_at < due)
+        due = h->flush_at;
     const struct visit *oldest = visit_at(list_first(&h->waiting));
     if (oldest && oldest->deadline < due)
         due = oldest->deadline;
@@ -233,6 +237,8 @@ static void timer_cb(struct node_timer *t)
         else
             host_load(h);
     }
+    if (h->flush_at != 0 && h->flush_at <= host_now(h))
+        host_flush(h);
     if (h->shard && host_can_write(h)) {
         host_begin_step(h);
         for (int i = 0; i < TIMERS_PER_TURN; i++)
@@ -304,7 +310,7 @@ void host_unload(struct host *h, int16_t error)
     }
     h->shard = NULL;
     h->stalled = KE_NONE;
-    h->retry_at = 0;
+    h->retry_at = h->flush_at = 0;
     for (struct visit *v; (v = visit_at(list_first(&h->waiting)));)
         visit_finish(v, error);
 }

@@ -79,6 +79,9 @@ struct host {
     struct waiter waiter;    // woken by `wait`
     struct node_task flush;  // appends the journal once per turn
     bool flush_posted;
+    int64_t wait_began; // of `wait`
+    int64_t commit_ms;  // how long the last wait took that did not end at once
+    int64_t flush_at;   // the journal has only unhurried records, which wait until then; 0 none
     struct {
         struct node_job job;                // runs while `partition` is set
         struct partition *partition;        // one reference
@@ -136,7 +139,7 @@ void host_trim(struct host *h); // does nothing unless the shard has an obsolete
 void host_init_writer(struct host *h);
 bool host_can_write(struct host *h); // stalls the host if not
 void host_flush(struct host *h);
-void host_flush_soon(struct host *h);
+void host_flush_soon(struct host *h); // in this turn, unless all records are unhurried and not awaited
 void host_cancel_wait(struct host *h);
 
 #endif

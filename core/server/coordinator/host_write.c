@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Appends a shard's journal to its partition and releases the answers that have become committed.
 //
-// All steps of a turn share one append. The host waits for one offset at a time, the log end as of when the
-// wait began, and that wait has no timeout: an answer that gives up does not make the write go away.
+// All steps of a turn share one append, which asks for its own sync. The host waits for one offset at a time,
+// and that wait has no timeout: an answer that gives up does not make the write go away.
 #include "core/server/coordinator/host.h"
 
 #include "core/server/broker/data_plane.h"
@@ -10,6 +10,8 @@
 #include "core/server/request/error_map.h"
 
 #define RETRY_MS 100
+#define LINGER_COMMITS 2 // how long unhurried records wait, in times of a commit
+#define LINGER_MS_MAX 500
 
 static void stall(struct host *h, int16_t cause)
 {
@@ -73,20 +75,44 @@ static int16_t check_wait(struct host *h)
     return error;
 }
 
+// Under load, the newest record belongs to a later sync than the oldest. A wait for the log end would hold
+// back the answers of the earlier sync until the later one has ended. So the host waits for all that is below
+// the high watermark, or else for the oldest record alone. This only chooses the position: the wait decides
+// whether it is committed.
+static uint64_t next_awaited(const struct host *h)
+{
+    uint64_t open = h->written - h->committed;
+    if (open == 1)
+        return h->written;
+    log_offset above = h->log_end - partition_snapshot(h->partition).high_watermark;
+    if (above <= 0)
+        return h->written;
+    return (uint64_t)above < open ? h->written - (uint64_t)above : h->committed + 1;
+}
+
+// Each position has one offset. Records of other writers would make this too high, which is safe.
+static log_offset offset_at(const struct host *h, uint64_t position)
+{
+    return h->log_end - 1 - (log_offset)(h->written - position);
+}
+
 static int16_t start_wait(struct host *h)
 {
-    if (h->wait.active || h->committed == h->written)
-        return KE_NONE;
-    h->awaited = h->written;
-    h->wait = (struct commit_wait){.ack = {.waiter = &h->waiter,
-                                           .partition = h->partition,
-                                           .last_offset = h->log_end - 1,
-                                           .epoch = h->epoch},
-                                   .replicate = true,
-                                   .flush = h->sync_position > h->committed,
-                                   .accept_small_isr = true};
-    commit_wait_start(&h->wait);
-    return check_wait(h);
+    int16_t error = KE_NONE;
+    while (error == KE_NONE && !h->wait.active && h->committed < h->written) {
+        h->awaited = next_awaited(h);
+        h->wait = (struct commit_wait){.ack = {.waiter = &h->waiter,
+                                               .partition = h->partition,
+                                               .last_offset = offset_at(h, h->awaited),
+                                               .epoch = h->epoch},
+                                       .replicate = true,
+                                       .flush = h->sync_position > h->committed,
+                                       .accept_small_isr = true};
+        h->wait_began = host_now(h);
+        commit_wait_start(&h->wait);
+        error = check_wait(h);
+    }
+    return error;
 }
 
 static void wake_cb(struct waiter *w)
@@ -95,6 +121,7 @@ static void wake_cb(struct waiter *w)
     if (!h->wait.active)
         return;
     commit_wait_poll(&h->wait);
+    h->commit_ms = host_now(h) - h->wait_began;
     int16_t error = check_wait(h);
     if (error == KE_NONE)
         error = start_wait(h);
@@ -149,6 +176,7 @@ static int16_t append_journal(struct host *h)
     struct wake_list wakes = {.count = 0};
     int16_t error = journal->failed ? KE_RECORD_LIST_TOO_LARGE : KE_NONE;
     size_t appended = 0;
+    uint64_t sync_position = h->sync_position;
     while (error == KE_NONE && !h->files.partition && batch_iter_next(&it)) {
         struct append_entry e = {.batch = (uint8_t *)it.batch,
                                  .size = it.size,
@@ -172,6 +200,10 @@ static int16_t append_journal(struct host *h)
             h->sync_position = h->written;
     }
     wake_list_send(&wakes);
+    // A wait asks for a sync as it starts. That is too late for records behind a running wait: when that
+    // ends, the disk has begun its next sync without them.
+    if (h->wait.active && h->sync_position > sync_position)
+        partition_want_flush(h->partition);
     journal_consume(journal, appended);
     return error;
 }
@@ -179,6 +211,8 @@ static int16_t append_journal(struct host *h)
 void host_flush(struct host *h)
 {
     const struct coordinator *c = h->loop->coordinator;
+    h->flush_at = 0;
+    h->shard->unhurried = 0;
     int16_t error = append_journal(h);
     if (error == KE_RECORD_LIST_TOO_LARGE) {
         log_error(c->broker->log, c->type->name,
@@ -210,8 +244,27 @@ static void flush_cb(struct node_task *t)
         host_flush(h);
 }
 
+// A producer often begins its next transaction just after the last is complete. If the record of the
+// completion had begun a sync of its own, the next record would wait for that sync and then for another. So
+// in a synced log, records that nothing waits for stay in the journal for a while. The while follows the time
+// of a commit, since that is all there is to gain, and a failover meanwhile repeats the work that they
+// record.
+static int64_t linger_ms(const struct host *h)
+{
+    struct shard *s = h->shard;
+    bool is_synced = h->sync_position == h->written;
+    if (!is_synced || s->journal.position - h->written > s->unhurried || !list_is_empty(&s->actions))
+        return 0;
+    return LINGER_COMMITS * h->commit_ms < LINGER_MS_MAX ? LINGER_COMMITS * h->commit_ms : LINGER_MS_MAX;
+}
+
 void host_flush_soon(struct host *h)
 {
+    int64_t ms = linger_ms(h);
+    if (ms > 0) {
+        h->flush_at = h->flush_at != 0 ? h->flush_at : host_now(h) + ms;
+        return;
+    }
     if (!h->flush_posted)
         node_loop_post(host_loop(h), &h->flush);
     h->flush_posted = true;

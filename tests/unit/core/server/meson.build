@@ -32,6 +32,7 @@ groups = [
   'broker_unpack',
   'broker_write_behind',
   'catch_up',
+  'coordinator_commits',
   'dead_letters',
   'distant_followers',
   'failover',
