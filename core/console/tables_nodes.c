@@ -179,11 +179,14 @@ static void fill_disks(struct table *t)
                                  cell_number(d->free_bytes),
                                  cell_number(d->total_bytes),
                                  cell_number(d->kept_bytes),
-                                 cell_number(d->free_bytes)};
+                                 cell_number(d->free_bytes),
+                                 cell_number(d->journal_bytes)};
             TABLE_ADD(t, d->state, row);
         }
     }
 }
 
 const struct table_type table_disks = {
-    fill_disks, {"broker", "path", "state", "size", "free", "capacity", "kept", "free_bytes"}, SOURCE_DISKS};
+    fill_disks,
+    {"broker", "path", "state", "size", "free", "capacity", "kept", "free_bytes", "journal"},
+    SOURCE_DISKS};

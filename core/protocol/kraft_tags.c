@@ -535,6 +535,18 @@ struct kp_kept_bytes kp_tag_get_kept_bytes(const struct kp_unknown_tags *tags)
         (int64_t)(bytes_load_be64(value.data + sizeof(uint64_t)) & (INT64_MAX / 2))};
 }
 
+// KP_TAG_JOURNAL_BYTES: an int64.
+void kp_tag_add_journal_bytes(struct kp_unknown_tags *tags, uint64_t bytes, struct arena *arena)
+{
+    bytes_store_be64(add_value(tags, KP_TAG_JOURNAL_BYTES, sizeof bytes, arena), bytes);
+}
+
+int64_t kp_tag_get_journal_bytes(const struct kp_unknown_tags *tags)
+{
+    struct slice value = kp_tag_get(tags, KP_TAG_JOURNAL_BYTES);
+    return value.len < sizeof(uint64_t) ? -1 : (int64_t)(bytes_load_be64(value.data) & INT64_MAX);
+}
+
 // KP_TAG_RELEASES, a list of:
 //   0  int32     node id
 //   4  16 bytes  the name of its release, padded with zeros

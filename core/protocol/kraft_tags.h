@@ -348,4 +348,9 @@ struct kp_kept_bytes {
 void kp_tag_add_kept_bytes(struct kp_unknown_tags *tags, struct kp_kept_bytes kept, struct arena *arena);
 struct kp_kept_bytes kp_tag_get_kept_bytes(const struct kp_unknown_tags *tags); // zeros without the tag
 
+// DescribeLogDirs response, per directory: the size of its journal, or 0. It is not among the usable bytes.
+#define KP_TAG_JOURNAL_BYTES 10016
+void kp_tag_add_journal_bytes(struct kp_unknown_tags *tags, uint64_t bytes, struct arena *arena);
+int64_t kp_tag_get_journal_bytes(const struct kp_unknown_tags *tags); // -1 without the tag
+
 #endif

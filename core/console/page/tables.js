@@ -309,7 +309,8 @@ const TABLES = {
     title: 'Disks', empty: 'No broker has reported its disks.', partial: 'The disks of brokers that do not answer are missing.',
     command: () => 'log-dirs',
     columns: [['Broker', 'broker', brokerLink], ['Directory', 'path', text], STATE, ['Logs', 'size', bytes], ['Kept for undo', 'kept', bytes],
-      ['Free', 'free', bytes], ['Used', 'capacity', (capacity, row) => bar(row.state === 'full' ? capacity : capacity - row.free, capacity, tone(row.state))]],
+      ['Journal', 'journal', bytes], ['Free', 'free', bytes],
+      ['Used', 'capacity', (capacity, row) => bar(row.state === 'full' ? capacity : capacity - row.free, capacity, tone(row.state))]],
   },
 };
 

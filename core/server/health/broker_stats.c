@@ -34,6 +34,7 @@
 #include "core/share/state_summary.h"
 #include "core/txn/summary.h"
 #include "core/txn/txn.h"
+#include "storage/journal/log_journal.h"
 #include "storage/undo/kept_room.h"
 
 #define COLLECTIONS_MAX 64 // in progress
@@ -82,14 +83,16 @@ static void list_dirs(struct collection *c, struct broker_sample sample)
     for (unsigned i = 0; i < replica_manager_dirs(m); i++) {
         struct kp_describe_broker_stats_response_dir *d = &c->out.dirs[c->out.dirs_count++];
         struct log_dir *dir = replica_manager_dir(m, i);
-        uint64_t available, total;
+        uint64_t available, total, journal_used, journal_bytes;
         d->path = slice_str(replica_manager_dir_path(m, i));
-        d->free_bytes = d->total_bytes = d->kept_bytes = -1;
+        d->free_bytes = d->total_bytes = d->kept_bytes = d->journal_bytes = -1;
         if (!replica_manager_dir_is_online(m, i)) {
             d->state = DISK_OFFLINE;
             continue;
         }
         d->kept_bytes = (int64_t)kept_logs_bytes(dir);
+        log_journal_fill(dir, &journal_used, &journal_bytes);
+        d->journal_bytes = (int64_t)journal_bytes;
         d->used_bytes = replica_sample_dir_bytes(sample, dir);
         if (log_dir_space(dir, &available, &total) == 0) {
             d->free_bytes = (int64_t)available;

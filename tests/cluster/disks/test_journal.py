@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The journal of synced writes: power cuts of a real file system, its files, going back to other software, and a slow disk."""
+import json
 import os
+import re
 import select
 import shutil
 import signal
@@ -184,6 +186,20 @@ def test_the_journal_exists_only_while_it_is_used_and_keeps_its_size(cluster):
     assert brokers.produce('t', wire.batch()) == 100
     node.stop()
     assert files(node) == set()
+
+
+def test_log_dirs_and_the_console_show_the_size_of_the_journal(cluster):
+    node = monitoring.single(cluster, SMALL)
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('t', [[1]], {'flush.messages': 1})
+    brokers.produce('t', wire.batch())
+    size = kraft.wait_for('a journal', lambda: monitoring.Metrics(node).values('kraft_log_dir_journal_size_bytes')[0])
+    assert size == Path(node.data, JOURNAL).stat().st_size - 4096
+    (listed,) = json.loads(kraft.admin(node.address, 'log-dirs', '--output', 'json').stdout)
+    assert listed['journal_bytes'] == size
+    head, row = (re.split(' {2,}', line) for line in kraft.admin(node.address, 'log-dirs').stdout.splitlines())
+    assert row[head.index('JOURNAL')] == '1.0 MB'
+    kraft.wait_for('the size in the console', lambda: [disk['journal'] for disk in monitoring.rows(node, 'disks')] == [size])
 
 
 def test_flush_ms_is_served_by_the_journal(cluster, disk):

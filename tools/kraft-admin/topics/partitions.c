@@ -175,8 +175,10 @@ static void add_dir(struct admin *a, const struct kp_describe_log_dirs_response_
                                           (json_int_t)kp_tag_get_kept_bytes(&d->unknown_tags).own, "status",
                                           status, "uncleanable", uncleanable_of(d, broker), "largest_topics",
                                           admin_text(slice_str(largest_topics_text(&top, &a->arena)))));
-    json_object_set_new(json_array_get(rows, json_array_size(rows) - 1), "free_bytes",
-                        json_integer(d->usable_bytes));
+    json_t *row = json_array_get(rows, json_array_size(rows) - 1);
+    int64_t journal_bytes = kp_tag_get_journal_bytes(&d->unknown_tags);
+    json_object_set_new(row, "free_bytes", json_integer(d->usable_bytes));
+    json_object_set_new(row, "journal_bytes", journal_bytes >= 0 ? json_integer(journal_bytes) : json_null());
 }
 
 static int log_dirs(struct admin *a)
@@ -189,6 +191,7 @@ static int log_dirs(struct admin *a)
                                                  {"USED", "{bytes/size}"},
                                                  {"FREE", "{usable_bytes/size}"},
                                                  {"KEPT", "{kept_bytes/size}"},
+                                                 {"JOURNAL", "{journal_bytes/size}"},
                                                  {"LARGEST TOPICS", "{largest_topics|-}"}}};
     int64_t only = -1;
     int status = ADMIN_OK, rc;

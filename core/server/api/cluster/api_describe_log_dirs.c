@@ -10,6 +10,7 @@
 #include "core/server/replicas/copy_room.h"
 #include "core/server/replicas/replica_manager.h"
 #include "storage/format/known_dirs.h"
+#include "storage/journal/log_journal.h"
 #include "storage/log/log_deleted_files.h"
 #include "storage/undo/kept_room.h"
 #include "storage/vfs.h"
@@ -145,6 +146,9 @@ static void answer_dir(struct finding *f, struct broker *b, unsigned index, dir_
         return;
     }
     a->is_cordoned = replica_manager_dir_is_cordoned(b->replicas, index);
+    uint64_t journal_used, journal_bytes;
+    log_journal_fill(dir, &journal_used, &journal_bytes);
+    kp_tag_add_journal_bytes(&a->unknown_tags, journal_bytes, &f->rq->arena);
     bool is_mounted = log_dir_is_mounted(dir);
     if (!is_mounted) {
         kp_tag_add_flag(&a->unknown_tags, KP_TAG_DIR_MISSING, &f->rq->arena);
