@@ -17,6 +17,9 @@ import wire  # noqa: E402
 
 HOST = kraft.HOST
 START_SECONDS = 120
+NEVER = 2**63 - 1
+SYNCED_TOPIC, UNSYNCED_TOPIC = {'flush.messages': 1}, {'flush.messages': NEVER}  # whatever the peer's default is
+OWN_PEERS = ('kraft', 'unsynced', 'baseline')
 Partition = namedtuple('Partition', 'error index leader replicas isr')
 
 
@@ -24,8 +27,14 @@ def new_cluster_id():
     return base64.urlsafe_b64encode(b'\x01' + os.urandom(15)).decode().rstrip('=')
 
 
+def sync_settings(opts: object, peer: str) -> dict[str, int]:
+    """What turns syncing off, for the peers that are to run so."""
+    is_off = peer == 'unsynced' or (peer == 'kraft' and getattr(opts, 'unsynced', False))
+    return {'log.flush.interval.messages': NEVER} if is_off else {}
+
+
 class Peer:
-    """One server process with its own directory. `settings` is its server.properties."""
+    """One server process with its own directory. `settings` is its server.properties, and `environment` has further variables."""
     name = ''
 
     def __init__(self, opts, work, node_id=1):
@@ -38,6 +47,8 @@ class Peer:
                          'listeners': f'PLAINTEXT://{HOST}:{self.port},CONTROLLER://{HOST}:{self.controller_port}',
                          'controller.listener.names': 'CONTROLLER', 'log.dirs': f'{self.dir}/data',
                          'auto.create.topics.enable': 'false', 'log.segment.delete.delay.ms': 100, 'kraft.undo.ms': 0}
+        self.settings |= sync_settings(opts, self.name)
+        self.environment = {}
 
     def command(self):
         raise NotImplementedError
@@ -59,7 +70,7 @@ class Peer:
     def launch(self):
         """Starts the process on the directory as it is, without waiting."""
         with open(os.path.join(self.dir, 'out.log'), 'ab') as log:
-            self.process = subprocess.Popen(self.command(), stdout=log, stderr=log)
+            self.process = subprocess.Popen(self.command(), stdout=log, stderr=log, env=os.environ | self.environment)
 
     def wait_ready(self):
         def answers():
@@ -125,6 +136,11 @@ class Kraft(Peer):
         return [self.tool('kraft-server'), self.config]
 
 
+class Unsynced(Kraft):
+    """The same programs with syncing turned off, as it is in Kafka."""
+    name = 'unsynced'
+
+
 class Baseline(Kraft):
     """Another build of Kraft, for comparing two versions."""
     name = 'baseline'
@@ -160,7 +176,7 @@ class Null(Peer):
         return [os.path.join(self.opts.build, 'tests', 'bench', 'null_broker'), str(self.port), self.dir, *self.role]
 
 
-PEERS = {p.name: p for p in (Kraft, Baseline, Kafka, Null)}
+PEERS = {p.name: p for p in (Kraft, Unsynced, Baseline, Kafka, Null)}
 
 
 class Trio:
@@ -259,6 +275,11 @@ class Trio:
         r.array(lambda: (r.i32(), r.string(), r.i32(), r.string()))
         _controller, _topics, _error, _name, _internal = r.i32(), r.i32(), r.i16(), r.string(), r.take('b')
         return r.array(lambda: Partition(r.i16(), r.i32(), r.i32(), r.array(r.i32), r.array(r.i32)))
+
+    def write_first_record(self, topic: str, partition: Partition) -> None:
+        """Returns once its leader has acknowledged one."""
+        with wire.Client(self.nodes[partition.leader - 1].port) as client:
+            kraft.wait_for('a first record', lambda: client.produce(topic, wire.batch(), partition.index)[0] == wire.NONE)
 
     def wait_in_sync(self, topic):
         """Waits until every running node reports a leader and a full ISR for each partition."""

@@ -8,7 +8,7 @@ import shutil
 import subprocess
 import threading
 
-from brokers import START_SECONDS, Kafka, kraft, new_cluster_id, wire
+from brokers import START_SECONDS, Kafka, kraft, new_cluster_id, sync_settings, wire
 
 import hosts
 import replicated
@@ -42,7 +42,7 @@ def side_by_side(jobs):
 
 
 class HostedTrio:
-    """A new cluster of the peer "kraft", "baseline" or "kafka". As a context manager it starts, and is killed and removed."""
+    """A new cluster of any peer but "null". As a context manager it starts, and is killed and removed."""
 
     def __init__(self, bench, peer, network, port=9092, settings=None):
         self.name, self.hosts = peer, network
@@ -52,7 +52,7 @@ class HostedTrio:
         self.root = os.path.join(bench.work, f'{network.prefix}{port}')
         voters = ','.join(f'{i}@{network.addresses[name]}:{port + 1}' for i, name in enumerate(NAMES, 1))
         extra = {'controller.quorum.bootstrap.servers': None, 'controller.quorum.voters': voters, 'min.insync.replicas': 2,
-                 'auto.create.topics.enable': 'false'} | (settings or {})
+                 'auto.create.topics.enable': 'false'} | sync_settings(bench.opts, peer) | (settings or {})
         self.nodes = [hosts.Server(network, name, self.root, i, 'broker,controller', (port, port + 1), None, extra)
                       for i, name in enumerate(NAMES, 1)]
         self.bootstrap = ','.join(node.address for node in self.nodes)

@@ -15,6 +15,7 @@ executable('bench_share', 'bench_share.c', link_with: bench_lib, include_directo
 executable('bench_transactions', 'bench_transactions.c', link_with: bench_lib, include_directories: root_inc, dependencies: [latency_dep, isal_dep])
 executable('bench_planner', 'bench_planner.c', include_directories: root_inc, dependencies: [controller_dep])
 shared_module('lock_counter', 'lock_counter.c', name_prefix: '', override_options: ['b_sanitize=none'], dependencies: dependency('dl'))
+shared_module('sync_delay', 'sync_delay.c', name_prefix: '', override_options: ['b_sanitize=none'])
 executable('fill_remote', 'fill_remote.c', link_with: remote_log_builder_lib, include_directories: root_inc,
   dependencies: [storage_dep, record_dep, base_dep])
 executable('relay', 'relay.c', dependencies: dependency('threads'))

@@ -203,6 +203,6 @@ def run(bench, rows):
     measure = {'A0': stock_clients, 'A1': raw_client, 'A2': controller_kill, 'S4': controlled_shutdown}
     for row in rows:
         for name in bench.opts.peers:
-            if name in ('kraft', 'kafka'):
+            if name in ('kraft', 'unsynced', 'kafka'):
                 with bench.trio(name) as trio:
                     measure[row](bench, trio)

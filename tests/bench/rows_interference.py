@@ -4,8 +4,8 @@
 I1  node 3 returns and copies 3 GB. The small stream's latency on 12 partitions that node 3 is in sync for, over that on 12
     partitions without it; and the rate of the same copy in an idle cluster
 I2  the small stream's p99 beside a producer of gzip batches that unpack to 1 MB, 20 a second, over its p99 alone
-I3  1,000 requests a second to a new topic of 100 partitions with flush.messages=1, and the same without
-I4  batches of 16 KiB as fast as it goes, with and without flush.messages=1
+I3  1,000 requests a second to a new topic of 100 partitions with flush.messages=1, and the same unsynced
+I4  batches of 16 KiB as fast as it goes, with flush.messages=1 and unsynced
 """
 import concurrent.futures
 import gzip
@@ -14,7 +14,7 @@ import os
 import random
 import time
 
-from brokers import wire
+from brokers import SYNCED_TOPIC, UNSYNCED_TOPIC, wire
 from rows_sustained import MIB, stream
 
 ROWS = ['I1', 'I2', 'I3', 'I4']
@@ -87,7 +87,7 @@ def beside_gzip(bench, name):
 def synced_and_not(bench, name, row):
     results = []
     with bench.trio(name) as trio:
-        for topic, configs in ('synced', {'flush.messages': 1}), ('unsynced', {}):
+        for topic, configs in ('synced', SYNCED_TOPIC), ('unsynced', UNSYNCED_TOPIC):
             os.sync()
             trio.create_topic(topic, 100, ALL, configs)
             time.sleep(1)  # about what a stock producer takes to start

@@ -11,7 +11,7 @@ import signal
 import struct
 import time
 
-from brokers import kraft, wire
+from brokers import OWN_PEERS, kraft, wire
 from rows_sustained import create_topic
 
 ROWS = ['Y1', 'Y2', 'Y3', 'Y4']
@@ -55,7 +55,7 @@ def paced(bench, name):
 def sync_points(bench, name):
     interval = 30 if bench.opts.short else 60
     node = bench.single(name)
-    if name == 'kraft':
+    if name != 'baseline':
         node.settings['kraft.log.sync.point.interval.ms'] = 1000 * interval
     try:
         node.start()
@@ -107,5 +107,5 @@ LOADS = {'Y1': fastest, 'Y2': paced, 'Y3': sync_points, 'Y4': stop_and_delete}
 
 def run(bench, rows):
     for row in rows:
-        for name in bench.in_turns([name for name in bench.opts.peers if name in ('kraft', 'baseline')]):
+        for name in bench.in_turns([name for name in bench.opts.peers if name in OWN_PEERS]):
             bench.record(row, *LOADS[row](bench, name))

@@ -40,7 +40,8 @@ SHAPES = {'L4': Shape(120, '--batch-bytes 4400 --keys 12000 --linger 20', 500, 1
           'L5': Shape(6, '--batch-bytes 65536 --linger 15', 5000, 10_000)}
 ROWS = list(SHAPES)
 FIGURES = [('sustained_per_s', 'records/s under a p99 of 50 ms', 1)]
-MARKS = [('L4', 'sustained_per_s', 'L4 sustained small batches', 3, None, 1, '')]
+MARKS = [('L4', 'sustained_per_s', 'L4 sustained small batches', 3, None, 1, ''),
+         ('L5', 'sustained_per_s', 'L5 sustained full batches', 1.3, None, 1, '')]
 
 P99_US = 50_000
 OVERLOADED_US = 50_000  # of the median: a single stall does not end the ladder

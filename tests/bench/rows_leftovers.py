@@ -17,6 +17,7 @@ import group_wire
 import kraft
 import txn_wire
 import wire
+from brokers import OWN_PEERS
 from rows_transactions import coordinator_port
 
 ROWS = ['T4']
@@ -114,7 +115,7 @@ def soak(node, rounds):
 
 def run(bench, _rows):
     divisor = 10 if bench.opts.short else 1
-    for name in (peer for peer in bench.opts.peers if peer in ('kraft', 'baseline')):
+    for name in (peer for peer in bench.opts.peers if peer in OWN_PEERS):
         node = bench.single(name)
         node.settings |= {'kraft.memory.budget.bytes': BUDGET_BYTES // divisor, 'group.initial.rebalance.delay.ms': 0}
         try:

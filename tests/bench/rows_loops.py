@@ -20,7 +20,7 @@ import time
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from brokers import HOST, wire
+from brokers import HOST, OWN_PEERS, wire
 from rows_sustained import create_topic
 
 ROWS = ['Y6', 'Y7', 'Y8', 'Y9', 'Y10']
@@ -146,5 +146,5 @@ LOADS = {'Y6': consumers, 'Y7': many_loops, 'Y8': full_load, 'Y9': gzip, 'Y10': 
 
 def run(bench: Any, rows: list[str]) -> None:
     for row in rows:
-        for name in bench.in_turns([name for name in bench.opts.peers if name in ('kraft', 'baseline')]):
+        for name in bench.in_turns([name for name in bench.opts.peers if name in OWN_PEERS]):
             bench.record(row, *LOADS[row](bench, name))

@@ -14,7 +14,7 @@ import struct
 import subprocess
 import time
 
-from brokers import kraft, wire
+from brokers import OWN_PEERS, kraft, wire
 
 ROWS = ['R1', 'R2']
 FIGURES = [('first_writes_s', 'first writes s', -1), ('pause_ms', 'longest pause of another topic ms', -1),
@@ -164,8 +164,8 @@ def run(bench, rows):
     limit = min(DESCRIPTORS, resource.getrlimit(resource.RLIMIT_NOFILE)[1])
     resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))  # the servers inherit it
     for _ in range(opts.pairs if 'R1' in rows else 0):
-        runs = {name: measure(bench, name, 3000 if opts.short else 30_000, False) for name in opts.peers if name in ('kraft', 'baseline')}
-        if len(runs) == 2:
+        runs = {name: measure(bench, name, 3000 if opts.short else 30_000, False) for name in opts.peers if name in OWN_PEERS}
+        if {'kraft', 'baseline'} <= runs.keys():
             ours, theirs = runs['kraft'][1], runs['baseline'][1]
             ours |= {'in_sync_ratio': ours['in_sync_s'] / theirs['in_sync_s'], 'pause_ratio': ours['pause_ms'] / theirs['pause_ms']}
         for trio, result in runs.values():

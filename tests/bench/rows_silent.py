@@ -147,7 +147,7 @@ def cap_of(bench, row):
 
 
 def run_row(bench, row, classes, network):
-    peers = [peer for peer in bench.opts.peers if peer == 'kraft' or (peer == 'baseline' and row != 'N5d')]
+    peers = [peer for peer in bench.opts.peers if peer in ('kraft', 'unsynced') or (peer == 'baseline' and row != 'N5d')]
     trials, cap = -(-bench.opts.pairs // 5) if row == 'N5d' else bench.opts.pairs, cap_of(bench, row)
     ports, producers = itertools.count(9092, 2), {}  # new ports, so that no producer of an earlier trial finds the cluster
 

@@ -23,6 +23,7 @@ from collections.abc import Callable
 from typing import Any
 
 import stock_writes
+from brokers import OWN_PEERS
 from hosted_trio import NAMES, HostedTrio, pause, side_by_side, wait
 from rows_failover import HERE
 from rows_false_alarms import FULL_LOADS, PARTITIONS, SETTINGS, Load, count_alarms, end
@@ -254,7 +255,7 @@ def run_trial(bench: Any, row: str, peer: str, network: hosts.Hosts) -> None:
 
 def run(bench: Any, rows: list[str]) -> None:
     classes_of(bench)
-    own = [peer for peer in bench.opts.peers if peer in ('kraft', 'baseline')]
+    own = [peer for peer in bench.opts.peers if peer in OWN_PEERS]
     for row in (row for row in rows if row not in LASTING_ROWS):
         for peer in bench.in_turns([peer for peer in bench.opts.peers if peer != 'null'] if row in RECOVERY_ROWS else own):
             side_by_side([functools.partial(run_trial, bench, row, peer)])

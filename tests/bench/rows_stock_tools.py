@@ -18,6 +18,8 @@ import string
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
+from typing import Any
 
 from brokers import HOST, TOP
 from rows_sustained import create_topic
@@ -127,11 +129,16 @@ def start(bench, stack, name, row):
     return node
 
 
-def run(bench, rows):
+@contextlib.contextmanager
+def start_tools(bench: Any) -> Iterator[Tools]:
     home = os.path.join(TOP, 'tests', 'bench', 'kafka')
     java = ['java', '-Xms1g', '-Xmx1g', '-cp', f'{bench.opts.kafka}/*:{home}', os.path.join(home, 'WarmTools.java')]
     with subprocess.Popen(java, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as jvm:
-        tools = Tools(bench, jvm)
+        yield Tools(bench, jvm)
+
+
+def run(bench, rows):
+    with start_tools(bench) as tools:
         for row in rows:
             with contextlib.ExitStack() as stack:
                 peers = [start(bench, stack, name, row) for name in sorted(bench.opts.peers) if name != 'null']

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Rows about writes that last long enough to reach the disk. W1 to W3 run once, whatever --pairs says.
 
-W1  three nodes, acks=all: the p99 of 500 requests of 1 KiB a second to 12 partitions beside a bulk writer, over its p99
+W1  three nodes, acks=all, unsynced: the p99 of 500 requests of 1 KiB a second to 12 partitions beside a bulk writer, over its p99
     alone. The bulk writer sends 21 MB/s in batches of 256 KiB to 12 partitions for 3 minutes, with rolls and retention
-W2  the same with flush.messages=1 and 24 partitions for the small stream
+W2  the same with flush.messages=1 and 24 partitions for the small stream. The bulk writer's topic has the peer's default
 W3  one node: two minutes of 1 MiB batches to 4 partitions, with retention, over plain sequential writes to that disk.
     Both figures include the final sync
 W4  three nodes, acks=all: 6 GiB (--short: 1.5) in 1 MiB batches to 4 partitions, with the final sync. Over the lower of two limits,
@@ -17,7 +17,7 @@ import struct
 import time
 from typing import Any
 
-from brokers import kraft, wire
+from brokers import SYNCED_TOPIC, UNSYNCED_TOPIC, kraft, wire
 from rows_replication import large_batches
 
 MIB = 1 << 20
@@ -30,7 +30,7 @@ LIMITS = [('W1', 'p99_over_alone', 'W1 p99 over p99 alone', 5), ('W2', 'p99_over
           ('W3', 'time_over_plain', 'W3 time per byte over plain writes', 1 / 0.8),
           ('W4', 'time_over_limit', 'W4 time per byte over the slower of disk and null', 1 / 0.8)]
 RETENTION = {'log.retention.check.interval.ms': 1000}
-SMALL_STREAMS = {'W1': (12, {}), 'W2': (24, {'flush.messages': 1})}
+STREAMS = {'W1': (12, UNSYNCED_TOPIC, UNSYNCED_TOPIC), 'W2': (24, SYNCED_TOPIC, {})}  # the small one's partitions and configs; the bulk's
 PLAIN_FILE_BYTES = 1024 * MIB  # as large as a segment
 PLAIN_FILES_KEPT = 6           # as many as retention keeps in W3, on average
 
@@ -45,10 +45,10 @@ def stream(bench, trio, topic, partitions, batch_bytes, rate):
 
 def beside_bulk(bench, name, row):
     seconds, segment_bytes = (30, 16 * MIB) if bench.opts.short else (180, 64 * MIB)
-    partitions, configs = SMALL_STREAMS[row]
+    partitions, configs, bulk_configs = STREAMS[row]
     with bench.trio(name, RETENTION) as trio, concurrent.futures.ThreadPoolExecutor() as pool:
         trio.create_topic('small', partitions, [1, 2, 3], configs)
-        trio.create_topic('bulk', 12, [1, 2, 3], {'segment.bytes': segment_bytes, 'retention.bytes': segment_bytes})
+        trio.create_topic('bulk', 12, [1, 2, 3], bulk_configs | {'segment.bytes': segment_bytes, 'retention.bytes': segment_bytes})
         small, bulk = stream(bench, trio, 'small', partitions, 1024, 500), stream(bench, trio, 'bulk', 12, MIB // 4, 80)
         os.sync()
         alone = small(max(seconds // 12, 6))

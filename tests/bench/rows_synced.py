@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What flush.messages=1 costs. Six connections keep five requests in flight each, with batches of 1 KiB and acks=all.
+"""What syncing every write costs. Six connections keep five requests in flight each, with batches of 1 KiB and acks=all.
 
 U1   three nodes, 120 partitions, 20 batches a request: the synced rate over the unsynced one
 U1b  the same with 1,200 partitions and 100 batches a request
@@ -16,6 +16,7 @@ import signal
 import statistics
 import time
 
+from brokers import SYNCED_TOPIC, UNSYNCED_TOPIC
 from rows_sustained import MIB, create_topic
 
 ROWS = ['U1', 'U1b', 'U2', 'U2b', 'U3', 'U4']
@@ -23,9 +24,10 @@ FIGURES = [('batches_per_s', 'synced batches/s', 1), ('unsynced_batches_per_s', 
            ('over_unsynced', 'over the unsynced rate', 1), ('cpu_us_per_batch', 'CPU us/batch', -1),
            ('us_p50_unsynced', 'unsynced p50 us', -1), ('us_sync', 'bare sync us', -1),
            ('p50_over_least', 'p50 over unsynced p50 plus a sync', -1)]
-LIMITS = [('U2', 'p50_over_least', 'U2 p50 over unsynced p50 plus a sync', 2),
+LIMITS = [('U1b', 'over_unsynced', 'U1b over the unsynced rate', 0.55),
+          ('U2', 'p50_over_least', 'U2 p50 over unsynced p50 plus a sync', 2),
           ('U2b', 'p50_over_least', 'U2b p50 over unsynced p50 plus a sync', 2)]
-TOPICS = {'synced': {'flush.messages': 1}, 'unsynced': {}}
+TOPICS = {'synced': SYNCED_TOPIC, 'unsynced': UNSYNCED_TOPIC}
 PER_REQUEST = {120: 20, 1200: 100}
 PACED_BATCHES_PER_S = 2000
 KAFKA_WARM_UP_S = 60

@@ -56,9 +56,8 @@ def measure(bench, trio, row):
     topic = bench.new_topic()
     trio.create_topic(topic, PARTITIONS)
     leaders = {p.index: trio.nodes[p.leader - 1].port for p in trio.partitions(topic)}
-    for partition, port in leaders.items():
-        with wire.Client(port) as client:
-            kraft.wait_for('a first record', lambda p=partition: client.produce(topic, wire.batch(), p)[0] == wire.NONE)
+    for partition in trio.partitions(topic):
+        trio.write_first_record(topic, partition)
     args = ['loss' if row == 'T2' else 'rate', (2000 if bench.opts.short else 8000) * (2 if row == 'T2' else 1), topic]
     for number in range(PRODUCERS if row == 'T1b' else 1):
         port = coordinator_port(trio, f'producer-{number}')

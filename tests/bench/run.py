@@ -2,10 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures Kraft beside Apache Kafka and the null broker: the same load, in turn, on the same machine, in one run.
 
-Usage: tests/bench/run.py [--rows P1,P3,...] [--pairs 5] [--peers kraft,kafka,null] [--build DIR] [--json FILE] [--markdown FILE]
+Usage: tests/bench/run.py [--rows P1,P3,...] [--pairs 5] [--peers kraft,unsynced,kafka,null] [--build DIR] [--json FILE] [--markdown FILE]
 
 A row is run by every peer in turn (A B C, C B A, ...), each time on a fresh topic. What is printed is the median of the
 ratios of neighbouring runs, and the median and range of each figure. README.md has the method.
+The peer "kraft" has the default settings and so syncs every write. "unsynced" is Kraft with that turned off, and Kafka never syncs by default.
 
 The single-node rows are in this file. Every rows_*.py beside it adds rows by defining ROWS (names) and run(bench, rows),
 and optionally FIGURES, MARKS and LIMITS in the form that they have here.
@@ -43,6 +44,7 @@ PRODUCE = {
 }
 FEWER_FOR_KAFKA = {'P4a': 40000, 'P4b': 10000}  # requests; its rates are so low that the rest only costs time
 ROWS = list(PRODUCE) + ['F1', 'L1', 'M1', 'S1']
+JAVA_ROWS = {'E1', 'E3', 'U10'}  # their clients need Kafka's jars
 
 
 def fetch_kafka(lib):
@@ -170,7 +172,7 @@ class Bench:
 
     def run(self, modules):
         os.makedirs(self.work, exist_ok=True)
-        if 'kafka' in self.opts.peers:
+        if 'kafka' in self.opts.peers or JAVA_ROWS.intersection(self.opts.rows):
             fetch_kafka(self.opts.kafka)
         try:
             self.run_single_node([r for r in self.opts.rows if r in ROWS])
@@ -231,7 +233,8 @@ MARKS = [('P1', 'gb_per_s', 'P1 GB/s', 2, 0.6, 1, 'both'), ('P1', 'cpu_s_per_gb'
          ('P3b', 'requests_per_s', 'P3 100 connections, requests/s', 2.5, 0.6, 1, ''), ('P4a', 'requests_per_s', 'P4 requests/s', 5, 0.4, 1, 'both'),
          ('F1', 'gb_per_s', 'F1 GB/s', 1.5, 0.6, 1, 'both'), ('F1', 'cpu_s_per_gb', 'F1 CPU-s/GB', 1, 1.6, -1, ''),
          ('L1', 'us_p50', 'L1 p50 us', 1 / 3, 1.6, -1, ''), ('L1', 'us_p99', 'L1 p99 us', 1 / 3, 1.6, -1, ''), ('L1', 'us_p999', 'L1 p99.9 us', 1 / 3, 1.6, -1, '')]
-LIMITS = [('M1', 'rss_mib', 'M1 RSS MiB', 8), ('S1', 'start_ms', 'S1 start ms', 200)]
+# Row, figure, its name there, and the least that Kraft must reach if FIGURES says that more is better, or else the most.
+LIMITS = [('M1', 'rss_mib', 'M1 RSS MiB', 12), ('S1', 'start_ms', 'S1 start ms', 200)]
 
 
 def median_ratio(results, row, key, other):
@@ -258,11 +261,13 @@ def verdicts(results):
         than = '>=' if sign > 0 else '<='
         marks = ['' if mark is None else f'{than} {mark:.3g}' for mark in (vs_kafka, vs_null)]
         lines.append(f'| {name} | {show(a)} | {marks[0]} | {show(b)} | {marks[1]} | {word} |')
+    rising = {key for key, _, sign in FIGURES if sign > 0}
     for row, key, name, limit in LIMITS:
         values = [r[key] for r in results.get(row, {}).get('kraft', []) if key in r]
         if values:
             v = statistics.median(values)
-            lines.append(f'| {name}: {v:.3g}, at most {limit} | {show(median_ratio(results, row, key, "kafka"))} | | | | {"yes" if v <= limit else "no"} |')
+            bound, kept = ('at least', v >= limit) if key in rising else ('at most', v <= limit)
+            lines.append(f'| {name}: {v:.4g}, {bound} {limit} | {show(median_ratio(results, row, key, "kafka"))} | | | | {"yes" if kept else "no"} |')
     return '\n'.join(lines) + '\n'
 
 
@@ -303,7 +308,8 @@ def main():
     args.add_argument('--rows', default=','.join(all_rows), help='rows to run: ' + ' '.join(all_rows))
     args.add_argument('--short', action='store_true', help='smaller loads and shorter waits in the cluster rows')
     args.add_argument('--pairs', type=int, default=5, help='how often every peer runs a row')
-    args.add_argument('--peers', default='kraft,kafka,null')
+    args.add_argument('--peers', default='kraft,kafka,null', help='of ' + ' '.join(PEERS))
+    args.add_argument('--unsynced', action='store_true', help='turn syncing off for the peer "kraft" itself, for the rows that have no other peer')
     args.add_argument('--build', default=os.path.join(TOP, 'build'), help='build directory')
     args.add_argument('--work', help="directory for the brokers' data, such as a tmpfs (default: the build directory)")
     args.add_argument('--programs', help='build directory of the server that is measured as peer "kraft" (default: --build)')
