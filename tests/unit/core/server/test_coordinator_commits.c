@@ -150,9 +150,12 @@ static void start_with_slow_syncs(void)
     world_host_set_disk_us(f.host, SYNC_MS * 1000, SYNC_MS * 1000);
 }
 
-static void expect_one_sync_since(mono_us began)
+// The records below `end` have become committed in the time of one sync. A simulated job takes that time
+// before it runs, so they may have joined one that had begun.
+static void expect_one_sync(mono_us began, log_offset end)
 {
-    assert_in_range((world_now(f.world) - began) / 1000, SYNC_MS, SYNC_MS + TURN_MS);
+    assert_int_equal(partition_snapshot(state_partition()).high_watermark, end);
+    assert_true((world_now(f.world) - began) / 1000 <= SYNC_MS + TURN_MS);
 }
 
 static void stop(void)
@@ -208,8 +211,7 @@ static void a_completion_shares_the_sync_of_the_next_transaction(void **state)
     log_offset end = state_log().log_end;
     mono_us began = world_now(f.world);
     begin_transaction();
-    expect_one_sync_since(began);
-    assert_int_equal(state_log().high_watermark, end + 2);
+    expect_one_sync(began, end + 2);
     stop();
 }
 
@@ -227,13 +229,14 @@ static void a_question_about_a_completion_has_it_stored_at_once(void **state)
 {
     start_with_slow_syncs();
     run_transaction();
+    log_offset end = state_log().log_end;
     mono_us began = world_now(f.world);
     struct slice id = SLICE_LIT("a");
     struct kp_describe_transactions_request in = {.transactional_ids = &id, .transactional_ids_count = 1};
     const struct kp_describe_transactions_response *out =
         client_call(other, KP_API_DESCRIBE_TRANSACTIONS, 0, &in);
     assert_true(slice_equal_str(out->transaction_states[0].transaction_state, "CompleteCommit"));
-    expect_one_sync_since(began);
+    expect_one_sync(began, end + 1);
     stop();
 }
 
