@@ -300,6 +300,11 @@ void file_cache_close(struct file_cache *c, struct file_slot *s)
         vfs_file_unref(f);
 }
 
+unsigned file_cache_share(const struct file_cache *c)
+{
+    return c->files_max;
+}
+
 unsigned file_cache_open(struct file_cache *c)
 {
     mutex_lock(&c->lock);

@@ -53,6 +53,7 @@ bool file_slot_is_open(struct file_slot *s); // counts as a use
 void file_cache_put(struct file_cache *c, struct file_slot *s,
                     struct vfs_file *f); // remembers an open file (takes its own reference)
 void file_cache_close(struct file_cache *c, struct file_slot *s); // forgets it; nothing if not open
+unsigned file_cache_share(const struct file_cache *c);            // its `files_max`
 unsigned file_cache_open(struct file_cache *c);                   // files open now
 
 // vfs open and sync_dir, small_file_read and small_file_replace for files that are not cached. When the

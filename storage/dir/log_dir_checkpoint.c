@@ -211,7 +211,7 @@ static void collect(struct log_dir *d, struct texts *t)
         struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
         if (!atomic_load(&log->on_disk))
             continue;
-        struct log_dir_saved now = {.recovery = plog__load(&log->recovery),
+        struct log_dir_saved now = {.recovery = plog__recovery_to_store(log),
                                     .watermark = plog__load(&log->watermark),
                                     .start = plog__load(&log->start),
                                     .clean_offset = plog__load(&log->clean_offset),
@@ -312,6 +312,23 @@ int log_dir_checkpoint_now(struct log_dir *d, struct errmsg *msg)
     bool due = atomic_load(&d->touched) || log_dir_is_offline(d);
     mutex_unlock(&d->writer);
     return due ? write_checkpoints(d, false, true, &sums, msg) : 0;
+}
+
+bool log_dir__stores_more(const struct partition_log *log, log_offset offset)
+{
+    mutex_lock(&log->dir->mutex);
+    bool stores_more = plog__load(&log->recovery_on_disk) > offset || log->recovery_pending > offset;
+    mutex_unlock(&log->dir->mutex);
+    return stores_more;
+}
+
+int log_dir__store_less(const struct partition_log *log, log_offset offset, struct errmsg *msg)
+{
+    struct manifest_sums sums;
+    mutex_lock(&log->dir->writer);
+    bool due = log_dir__stores_more(log, offset);
+    mutex_unlock(&log->dir->writer);
+    return due ? write_checkpoints(log->dir, false, true, &sums, msg) : 0;
 }
 
 int log_dir_checkpoint_hw(struct log_dir *d, struct errmsg *msg)

@@ -68,6 +68,7 @@ struct log_dir {
     bool metadata_only;              // see log_dir_options
     enum log_origin origin;          // of this start; constant after log_dir_open
     bool had_failed_sync;            // the page cache may hold what the disk never got
+    bool replay_syncs;               // the replay is still to come, and will sync all recovered logs at once
     bool loaded;                     // log_dir_loaded was called
     bool close_unsynced;             // closed logs wrote files that were not synced
     bool close_failed;               // a log was not closed cleanly
@@ -112,6 +113,10 @@ void log_dir__detach(struct log_dir *d, struct partition_log *log);
 void log_dir__note_closed(struct log_dir *d, const struct partition_log *log,
                           bool good);                                 // for the checkpoints and the manifest
 int log_dir__sync_each_closed(struct log_dir *d, struct errmsg *msg); // where log_dir_sync_all is unsupported
+// Flushes loaded logs that no other thread uses, in as many syncs in a row as one of them takes. After
+// ERR_NOSPACE and ERR_BUSY, some of them are not flushed.
+int log_dir__flush_together(struct log_dir *d, struct partition_log *const *logs, size_t count,
+                            struct errmsg *msg);
 int log_dir__sync_files(struct log_dir *d, const char *name); // of one directory in it, if that exists
 // Whether the directory is offline, or another thread is taking it offline.
 bool log_dir__has_failed(const struct log_dir *d);
@@ -147,6 +152,10 @@ void log_dir__path(const struct log_dir *d, const char *name, char buf[LAYOUT_PA
 // Into `saved`; sets `warning` and `origin`. Sets *must_scan if the recovery points cannot be read.
 int log_dir__read_checkpoints(struct log_dir *d, struct manifest_sums *sums, bool *must_scan,
                               struct errmsg *msg);
+// Whether the checkpoint has a recovery point above `offset` for the log, or is getting one. Any thread.
+bool log_dir__stores_more(const struct partition_log *log, log_offset offset);
+// Writes the checkpoint if that still holds once a write under way has ended. Slow.
+int log_dir__store_less(const struct partition_log *log, log_offset offset, struct errmsg *msg);
 int log_dir__read_losses(struct log_dir *d, struct errmsg *msg);
 int log_dir__write_losses(struct log_dir *d, struct errmsg *msg); // if they have changed; under `writer`
 void log_dir__free_losses(struct log_dir *d);

@@ -1,9 +1,74 @@
 // SPDX-License-Identifier: Apache-2.0
-// Syncs closed logs file by file, for a clean shutdown on a file system whose syncfs hides write errors.
+// Syncs many logs of a directory at a start or a clean stop, also where syncfs hides write errors.
 #include "core/base/mem.h"
 #include "core/base/path.h"
-#include "storage/dir/log_dir_impl.h"
+#include "storage/log/log_impl.h"
 
+#define FLUSHES_AT_ONCE_MAX 512 // each on a thread that only waits for the disk
+// Of the logs' share of the descriptors. A flush may open more, since no client has a connection yet.
+#define FILES_PER_FLUSH 4
+
+// ---- open logs --------------------------------------------------------------------------------------------
+struct flushes {
+    struct partition_log *const *logs;
+    size_t count;
+    atomic_size_t next; // to be flushed
+};
+
+static int flush_log(struct partition_log *log, struct errmsg *msg)
+{
+    int rc = plog_flush_all(log, msg);
+    return rc ? rc : plog__sync_recovered_names(log, NULL, msg); // a log without segments is never flushed
+}
+
+static void flush_some(void *arg, unsigned thread)
+{
+    struct flushes *f = arg;
+    for (size_t i; (i = atomic_fetch_add(&f->next, 1)) < f->count;)
+        (void)flush_log(f->logs[i], NULL);
+}
+
+// After the bulk write, the syncs mostly collect errors, and the disk serves those of many threads with one
+// flush of its cache. The last loop finds work only where a thread has failed, as for want of descriptors.
+static int flush_each(struct log_dir *d, struct partition_log *const *logs, size_t count, struct errmsg *msg)
+{
+    log_dir_write_all(d);
+    size_t threads = 1 + file_cache_share(d->files) / FILES_PER_FLUSH;
+    threads = threads < FLUSHES_AT_ONCE_MAX ? threads : FLUSHES_AT_ONCE_MAX;
+    if (d->run_parallel)
+        d->run_parallel(d->data, (unsigned)(count < threads ? count : threads), flush_some,
+                        &(struct flushes){.logs = logs, .count = count});
+    int first = 0;
+    for (size_t i = 0; i < count; i++) {
+        int rc = flush_log(logs[i], first ? NULL : msg);
+        first = first ? first : rc;
+    }
+    return first;
+}
+
+// A mark stands for records, so it leaves out a log that has none.
+static void note_empty_log_synced(struct partition_log *log)
+{
+    log->loaded->recovered_unsynced = false;
+    if (log->loaded->count)
+        plog__active(log)->cut_unsynced = false;
+}
+
+int log_dir__flush_together(struct log_dir *d, struct partition_log *const *logs, size_t count,
+                            struct errmsg *msg)
+{
+    for (size_t i = 0; i < count; i++)
+        (void)plog_flush_mark(logs[i]);
+    int rc = log_dir_sync_all(d, msg);
+    for (size_t i = 0; i < count; i++) {
+        plog_flush_to_mark(logs[i], rc == 0);
+        if (rc == 0 && plog_end_offset(logs[i]) == 0)
+            note_empty_log_synced(logs[i]);
+    }
+    return rc == ERR_UNSUPPORTED || rc == ERR_BUSY ? flush_each(d, logs, count, msg) : rc;
+}
+
+// ---- closed logs ------------------------------------------------------------------------------------------
 struct folder {
     struct vfs *fs; // the disk
     char *path;     // of one partition

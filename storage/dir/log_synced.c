@@ -35,7 +35,8 @@ struct synced_entry {
     struct uuid key;
     uint64_t pos;              // in the file
     struct slot_value written; // last
-    struct slot_value ceiling; // the most that the disk may hold
+    struct slot_value ceiling; // the most that the disk may hold, until sync number `synced_by` has ended
+    uint64_t synced_by;        // the first sync that begins after the last write; UINT64_MAX if that failed
     struct slot_value found;   // at the start
     bool claimed;              // by a log
     struct synced_entry *next_free;
@@ -53,10 +54,11 @@ struct synced_file {
     _Atomic broker_epoch epoch_synced; // in that slot, by this process; -1 none
     atomic_bool has_flags;             // without flags, the first slot is not needed
     atomic_bool unsynced;
-    struct mutex syncing;              // also guards the next two
-    struct journal_checkpoint journal; // as found at the start, or written last
-    uint64_t journal_pos;              // in the file; 0 none yet
-    _Atomic uint64_t journal_head;     // that of `journal`, or a later one that found no room
+    _Atomic uint64_t syncs_begun, syncs_ended; // the numbers of the last ones; a failed one does not end
+    struct mutex syncing;                      // also guards the next two
+    struct journal_checkpoint journal;         // as found at the start, or written last
+    uint64_t journal_pos;                      // in the file; 0 none yet
+    _Atomic uint64_t journal_head;             // that of `journal`, or a later one that found no room
 };
 
 // ---- slots ------------------------------------------------------------------------------------------------
@@ -96,10 +98,17 @@ static int write_slot(struct log_dir *d, uint64_t pos, uint8_t *slot)
     return rc;
 }
 
+// Any sync of the file counts, so that many logs that lower their slots need only one.
+static struct slot_value most_on_disk(const struct synced_file *f, const struct synced_entry *entry)
+{
+    return atomic_load(&f->syncs_ended) >= entry->synced_by ? entry->written : entry->ceiling;
+}
+
 static int write_entry(struct log_dir *d, struct synced_entry *entry, struct slot_value value)
 {
     uint8_t slot[SLOT_BYTES];
     encode(slot, entry->key, value);
+    entry->ceiling = most_on_disk(d->synced, entry);
     if (value.number > entry->ceiling.number)
         entry->ceiling.number = value.number;
     entry->ceiling.flag |= value.flag;
@@ -108,6 +117,7 @@ static int write_entry(struct log_dir *d, struct synced_entry *entry, struct slo
     int rc = write_slot(d, entry->pos, slot);
     if (rc == 0)
         entry->written = value;
+    entry->synced_by = rc == 0 ? atomic_load(&d->synced->syncs_begun) + 1 : UINT64_MAX;
     return rc;
 }
 
@@ -294,6 +304,11 @@ void log_synced_drop_unknown(struct log_dir *d)
     drop_unclaimed(d, true);
 }
 
+bool log_synced__has_flags(const struct log_dir *d)
+{
+    return atomic_load(&d->synced->has_flags);
+}
+
 bool log_synced_lacks_epoch(const struct log_dir *d)
 {
     const struct synced_file *f = d->synced;
@@ -317,11 +332,14 @@ int log_synced_sync(struct log_dir *d, struct errmsg *msg)
     struct journal_checkpoint journal = log_journal__checkpoint(d);
     if (journal.salt != 0 && memcmp(&journal, &f->journal, sizeof journal) != 0)
         (void)write_journal_slot(d, journal);
+    uint64_t number = atomic_fetch_add(&f->syncs_begun, 1) + 1;
     int rc = atomic_exchange(&f->unsynced, false) && f->file ? plog__sync(f->file) : 0;
     if (rc) {
         log_dir__note_failed_sync(d);
         log_dir_offline(d, "cannot sync %s/" LOG_SYNCED_NAME ": %s", d->path, err_text(rc));
     }
+    if (!log_dir__has_failed(d))
+        atomic_store(&f->syncs_ended, number);
     if (writes_epoch)
         atomic_store(&f->epoch_synced, epoch);
     mutex_unlock(&f->syncing);
@@ -445,9 +463,10 @@ void log_synced_each_kept(struct log_dir *d, void (*each)(void *data, struct uui
 
 void log_synced_follows(struct partition_log *log)
 {
-    if (log->may_set_flag)
+    if (log->may_set_flag && !atomic_load(&log->awaits_truncation))
         return;
     log->may_set_flag = true;
+    plog__end_announcement(log);
     log_synced__note(log);
 }
 
@@ -504,7 +523,7 @@ log_offset log_synced__found(const struct partition_log *log)
 
 static struct slot_value value_of(const struct partition_log *log)
 {
-    return (struct slot_value){.number = plog__load(&log->recovery), .flag = can_set_flag(log)};
+    return (struct slot_value){.number = plog__recovery_to_store(log), .flag = can_set_flag(log)};
 }
 
 static bool is_writable(const struct log_dir *d)
@@ -537,11 +556,17 @@ void log_synced__remove(struct partition_log *log)
     log->synced = NULL;
 }
 
+static bool says_too_much(const struct partition_log *log, struct slot_value value)
+{
+    return value.number > plog__load(atomic_load(&log->awaits_truncation) ? &log->watermark : &log->end) ||
+           (value.flag && log->config->flush_messages != 1);
+}
+
 bool log_synced__is_ahead(const struct partition_log *log)
 {
-    const struct synced_entry *entry = log->synced;
-    return entry && (entry->ceiling.number > plog__load(&log->end) ||
-                     (entry->ceiling.flag && log->config->flush_messages != 1));
+    const struct synced_entry *entry = log->synced; // each append asks, and the first test is the cheaper one
+    return entry && says_too_much(log, entry->ceiling) &&
+           says_too_much(log, most_on_disk(log->dir->synced, entry));
 }
 
 int log_synced__lower(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
@@ -551,7 +576,8 @@ int log_synced__lower(struct partition_log *log, struct mutex *lock, struct errm
         int rc = log->dir->synced->file ? write_entry(log->dir, log->synced, value) : 0;
         if (rc)
             return err_set(msg, rc, "cannot write %s/" LOG_SYNCED_NAME ": %s", log->dir->path, err_text(rc));
-        log->synced->ceiling = value;
+        if (!log->dir->synced->file)
+            log->synced->written = log->synced->ceiling = value;
         plog__release(log, lock);
         rc = log_synced_sync(log->dir, msg);
         plog__reacquire(log, lock);

@@ -11,7 +11,8 @@
 //
 // One more slot says how far the journal has come, so that a replay notices if its end is missing.
 //
-// A slot may say too little, but never too much. Before an append makes it untrue, it is lowered and synced.
+// A slot may say too little, but never too much. Before an append or a follower's truncation makes it untrue,
+// it is lowered and synced.
 #ifndef KRAFT_STORAGE_LOG_SYNCED_H
 #define KRAFT_STORAGE_LOG_SYNCED_H
 
@@ -27,7 +28,9 @@ int log_synced_sync(struct log_dir *d, struct errmsg *msg); // slow
 // Sets the registration that the durability flags stand for. Any thread.
 void log_synced_set_epoch(struct log_dir *d, broker_epoch epoch);
 bool log_synced_lacks_epoch(const struct log_dir *d); // flags are set, and their epoch is not synced yet
-void log_synced_follows(struct partition_log *log);   // a leader has answered its fetch; owner's lock
+// The log lacks nothing that an earlier crash took: a leader has answered its fetch, or its partition is new.
+// Owner's lock.
+void log_synced_follows(struct partition_log *log);
 // Drops the flags of unknown logs without files, once the metadata has named all logs. Slow.
 void log_synced_drop_unknown(struct log_dir *d);
 // The registration that the durability flags of the last process stood for; -1 none.
@@ -47,8 +50,9 @@ struct journal_checkpoint {
 };
 
 int log_synced__open(struct log_dir *d, struct errmsg *msg); // when the clean mark has been read
-void log_synced__drop_unclaimed(struct log_dir *d);          // all logs are open
-void log_synced__distrust_flags(struct log_dir *d);          // the disk is not what the last process wrote
+bool log_synced__has_flags(const struct log_dir *d);
+void log_synced__drop_unclaimed(struct log_dir *d); // all logs are open
+void log_synced__distrust_flags(struct log_dir *d); // the disk is not what the last process wrote
 // Durably withdraws the durability flags that this start has found broken. All logs are open. Slow.
 int log_synced__settle_flags(struct log_dir *d, struct errmsg *msg);
 void log_synced__stop(struct log_dir *d); // removes the file, unless it has durability flags
@@ -67,7 +71,7 @@ log_offset log_synced__found(const struct partition_log *log);
 void log_synced__note(struct partition_log *log);    // its recovery point or its config has changed
 void log_synced__suspend(struct partition_log *log); // before a truncation
 void log_synced__remove(struct partition_log *log);  // before the log's files go
-// Whether the disk may have a slot that the next append would make untrue.
+// Whether the disk may have a slot that the next append, or the announced truncation, would make untrue.
 bool log_synced__is_ahead(const struct partition_log *log);
 // Lowers and syncs such a slot. `lock` is as in log_prepare.h, or NULL.
 int log_synced__lower(struct partition_log *log, struct mutex *lock, struct errmsg *msg);

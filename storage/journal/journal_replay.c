@@ -15,6 +15,9 @@
 #include "storage/aside/log_salvage.h"
 #include "storage/small_file.h"
 
+#define PENDING_BYTES_MAX (8U << 20) // of all logs, before they are appended
+#define BATCHES_PER_APPEND 1024
+
 // The journals' files, oldest first. Release 0.4.0 may have run after a crash of this release.
 static const char *const names[] = {JOURNAL_NAME, JOURNAL_0_4_NAME};
 
@@ -109,11 +112,22 @@ int journal_replay__open(struct log_dir *d, struct errmsg *msg)
         rc = open_journal(d, names[i], last, msg);
         last = *last ? &(*last)->next : last;
     }
+    // Where no log syncs its writes, a start after a mere kill should not wait for the page cache.
+    d->replay_syncs = d->journal_found || (log_synced__has_flags(d) && !log_dir_was_clean(d));
     return rc;
+}
+
+bool journal_replay__is_whole(const struct log_dir *d)
+{
+    bool is_whole = d->journal_found || log_synced__journal(d).salt == 0;
+    for (const struct journal_found *f = d->journal_found; f; f = f->next)
+        is_whole &= !f->unreadable && !f->scan.damage.text[0];
+    return is_whole;
 }
 
 void journal_replay__close(struct log_dir *d)
 {
+    d->replay_syncs = false;
     for (struct journal_found *f; (f = d->journal_found) != NULL;) {
         d->journal_found = f->next;
         journal_scan_fini(&f->scan);
@@ -126,6 +140,9 @@ void journal_replay__close(struct log_dir *d)
 struct replay {
     struct partition_log *log; // NULL: the directory has none of that topic
     time_ms now;
+    struct strbuf pending;              // batches that continue the log, gathered for one write
+    log_offset pending_end;             // of the last of them
+    leader_epoch pending_epoch;         // the same
     uint64_t appended;                  // bytes
     struct strbuf aside;                // the batches that the log lacks and cannot take
     log_offset missed_from, missed_end; // of such batches that are surely valid; 0 none
@@ -164,35 +181,99 @@ static bool continues(const struct replay *r, const uint8_t *batch, leader_epoch
            has_epoch_at(r->log, base - 1, epoch_before);
 }
 
-static int append(struct replay *r, struct slice batch, struct errmsg *msg)
+static bool continues_pending(const struct replay *r, const uint8_t *batch, leader_epoch epoch_before)
+{
+    return r->pending.len > 0 && batch_base_offset(batch) == r->pending_end &&
+           epoch_before == r->pending_epoch;
+}
+
+static int append(struct replay *r, const struct slice *batches, unsigned count, struct errmsg *msg)
 {
     struct plog_append_result result;
     int flags = PLOG_AS_FOLLOWER | PLOG_ACKNOWLEDGED;
-    int rc = plog_append(r->log, &batch, 1, flags, r->now, &result, msg);
+    int rc = plog_append(r->log, batches, count, flags, r->now, &result, msg);
     if (rc == ERR_NOSPACE && log_dir__give_reserve(r->log->dir))
-        rc = plog_append(r->log, &batch, 1, flags, r->now, &result, msg);
-    r->appended += rc == 0 ? batch.len : 0;
+        rc = plog_append(r->log, batches, count, flags, r->now, &result, msg);
     return rc;
 }
 
-static int replay_entry(void *msg, struct journal_log *from, const struct journal_entry *e, bool is_sure)
+static int append_pending(struct replay *r, struct errmsg *msg)
 {
-    struct replay *r = from->data;
+    if (r->pending.len == 0)
+        return 0;
+    struct slice run[BATCHES_PER_APPEND];
+    int rc = 0;
+    for (struct batch_iter it = batch_iter_of(strbuf_slice(&r->pending)); rc == 0;) {
+        unsigned count = 0;
+        while (count < BATCHES_PER_APPEND && batch_iter_next(&it))
+            run[count++] = slice_of(it.batch, it.size);
+        if (count == 0)
+            break;
+        rc = append(r, run, count, msg);
+    }
+    r->appended += rc == 0 ? r->pending.len : 0;
+    strbuf_fini(&r->pending);
+    strbuf_init(&r->pending);
+    return rc;
+}
+
+static void add_pending(struct replay *r, struct slice batch)
+{
+    strbuf_add(&r->pending, batch.data, batch.len);
+    r->pending_end = batch_next_offset(batch.data);
+    r->pending_epoch = batch_leader_epoch(batch.data);
+}
+
+static int replay_batch(struct replay *r, struct slice batch, leader_epoch epoch_before, bool is_sure,
+                        struct errmsg *msg)
+{
+    if (is_sure && continues_pending(r, batch.data, epoch_before)) {
+        add_pending(r, batch);
+        return 0;
+    }
+    int rc = append_pending(r, msg); // the other cases ask the log itself
+    if (rc)
+        return rc;
+    if (is_sure && continues(r, batch.data, epoch_before)) {
+        add_pending(r, batch);
+    } else if (!has_or_deleted(r, batch.data)) {
+        strbuf_add(&r->aside, batch.data, batch.len);
+        r->missed_from = r->missed_end > 0 ? r->missed_from : batch_base_offset(batch.data);
+        r->missed_end = is_sure ? batch_next_offset(batch.data) : 0;
+    } else if (is_damaged(r->log, batch.data)) {
+        strbuf_add(&r->aside, batch.data, batch.len);
+    }
+    return 0;
+}
+
+// The replays of all logs of one journal.
+struct replays {
+    struct replay *all;
+    size_t count;
+    size_t taken_bytes; // since nothing was pending
+    struct errmsg *msg;
+};
+
+static int append_all_pending(struct replays *replays)
+{
+    int rc = 0;
+    for (size_t i = 0; i < replays->count && rc == 0; i++)
+        rc = append_pending(&replays->all[i], replays->msg);
+    replays->taken_bytes = 0;
+    return rc;
+}
+
+static int replay_entry(void *data, struct journal_log *from, const struct journal_entry *e, bool is_sure)
+{
+    struct replays *replays = data;
     leader_epoch epoch_before = e->epoch_before;
     int rc = 0;
     for (struct batch_iter it = batch_iter_of(e->batches); rc == 0 && batch_iter_next(&it);) {
-        if (is_sure && continues(r, it.batch, epoch_before)) {
-            rc = append(r, slice_of(it.batch, it.size), msg);
-        } else if (!has_or_deleted(r, it.batch)) {
-            strbuf_add(&r->aside, it.batch, it.size);
-            r->missed_from = r->missed_end > 0 ? r->missed_from : batch_base_offset(it.batch);
-            r->missed_end = is_sure ? batch_next_offset(it.batch) : 0;
-        } else if (is_damaged(r->log, it.batch)) {
-            strbuf_add(&r->aside, it.batch, it.size);
-        }
+        rc = replay_batch(from->data, slice_of(it.batch, it.size), epoch_before, is_sure, replays->msg);
         epoch_before = batch_leader_epoch(it.batch);
     }
-    return rc;
+    replays->taken_bytes += e->batches.len;
+    return rc == 0 && replays->taken_bytes >= PENDING_BYTES_MAX ? append_all_pending(replays) : rc;
 }
 
 // Stores the batches of a log whose directory was moved or deleted as a stray directory.
@@ -298,6 +379,17 @@ static struct journal_log *entries_of(const struct journal_found *f, const struc
     return from && from->from > 0 && uuid_equal(from->topic_id, log->topic_id) ? from : NULL;
 }
 
+bool journal_replay__restores(const struct partition_log *log, log_offset from, log_offset end,
+                              leader_epoch epoch)
+{
+    bool restores = false;
+    for (const struct journal_found *f = log->dir->journal_found; f; f = f->next) {
+        const struct journal_log *e = entries_of(f, log);
+        restores |= e && e->run_base <= from && from < e->end && end <= e->end && epoch <= e->last_epoch;
+    }
+    return restores;
+}
+
 static int replay_journal(struct log_dir *d, struct journal_found *f, struct journal_replayed *out,
                           struct errmsg *msg)
 {
@@ -306,6 +398,7 @@ static int replay_journal(struct log_dir *d, struct journal_found *f, struct jou
     LIST_FOR_EACH(it, &f->scan.logs)
     {
         all[count].now = f->written_at;
+        strbuf_init(&all[count].pending);
         strbuf_init(&all[count].aside);
         LIST_ENTRY(it, struct journal_log, link)->data = &all[count++];
     }
@@ -317,12 +410,16 @@ static int replay_journal(struct log_dir *d, struct journal_found *f, struct jou
         if (rc == 0 && from && (rc = plog_load(log, msg)) == 0)
             ((struct replay *)from->data)->log = log;
     }
+    struct replays replays = {.all = all, .count = count, .msg = msg};
     if (rc == 0)
-        rc = journal_scan_each(&f->scan, replay_entry, msg);
+        rc = journal_scan_each(&f->scan, replay_entry, &replays);
+    if (rc == 0)
+        rc = append_all_pending(&replays);
     LIST_FOR_EACH(it, &f->scan.logs)
     {
         const struct journal_log *from = LIST_ENTRY(it, struct journal_log, link);
         rc = rc ? rc : finish_log(d, from, out, msg);
+        strbuf_fini(&((struct replay *)from->data)->pending);
         strbuf_fini(&((struct replay *)from->data)->aside);
     }
     mem_free(all);
@@ -333,6 +430,17 @@ static int replay_journal(struct log_dir *d, struct journal_found *f, struct jou
     return rc;
 }
 
+static bool is_continued(const struct partition_log *log)
+{
+    bool is_continued = false;
+    for (const struct journal_found *f = log->dir->journal_found; f; f = f->next) {
+        const struct journal_log *from = entries_of(f, log);
+        is_continued |= from && from->end > plog_end_offset(log);
+    }
+    return log->loaded && is_continued;
+}
+
+// Whether the log's records may be only in the page cache and the journal.
 static bool needs_sync(const struct partition_log *log)
 {
     bool needs = log->dir->had_failed_sync && log->loaded;
@@ -341,28 +449,54 @@ static bool needs_sync(const struct partition_log *log)
     return needs;
 }
 
-// Syncs the replayed logs, whose records may be only in the page cache. Their recovery points rise, or
-// consumers would have to wait for another sync.
+static bool is_recovered(const struct partition_log *log)
+{
+    return needs_sync(log) || (log->loaded && log->on_disk && !log->no_producers);
+}
+
+static int flush_chosen(struct log_dir *d, bool (*is_chosen)(const struct partition_log *log),
+                        struct errmsg *msg)
+{
+    size_t count = 0;
+    LIST_FOR_EACH(it, &d->logs)
+    {
+        count += is_chosen(LIST_ENTRY(it, struct partition_log, link));
+    }
+    if (count == 0 && !d->had_failed_sync)
+        return 0;
+    struct partition_log **logs = (struct partition_log **)mem_calloc(count + 1, sizeof *logs);
+    count = 0;
+    LIST_FOR_EACH(it, &d->logs)
+    {
+        struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
+        if (is_chosen(log))
+            logs[count++] = log;
+    }
+    int rc = log_dir__flush_together(d, logs, count, msg);
+    mem_free((void *)logs);
+    return rc;
+}
+
+static bool lacks_room(int rc)
+{
+    return rc == ERR_NOSPACE || rc == ERR_BUSY;
+}
+
+// What recovery has removed from a log must be gone for good before the log grows. The first append to each
+// would see to that, with syncs of its own.
+static int sync_before_appends(struct log_dir *d, struct errmsg *msg)
+{
+    int rc = flush_chosen(d, is_continued, msg);
+    return lacks_room(rc) ? 0 : rc;
+}
+
+// Syncs what recovery and the replay have done. The recovery points rise, or consumers would have to wait for
+// another sync, and each log's first write can go through the next journal. On a full disk, only the logs
+// that need it can fail the start.
 static int sync_logs(struct log_dir *d, struct errmsg *msg)
 {
-    LIST_FOR_EACH(it, &d->logs)
-    {
-        struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
-        if (needs_sync(log))
-            (void)plog_flush_mark(log);
-    }
-    int rc = log_dir_sync_all(d, msg);
-    bool one_by_one = rc == ERR_UNSUPPORTED || rc == ERR_BUSY;
-    if (rc != 0 && !one_by_one)
-        return rc;
-    LIST_FOR_EACH(it, &d->logs)
-    {
-        struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
-        plog_flush_to_mark(log, !one_by_one);
-        if (one_by_one && needs_sync(log) && (rc = plog_flush_all(log, msg)) != 0)
-            return rc;
-    }
-    return 0;
+    int rc = flush_chosen(d, is_recovered, msg);
+    return lacks_room(rc) ? flush_chosen(d, needs_sync, msg) : rc;
 }
 
 int journal_replay(struct log_dir *d, struct journal_replayed *out, struct errmsg *msg)
@@ -370,7 +504,7 @@ int journal_replay(struct log_dir *d, struct journal_replayed *out, struct errms
     *out = (struct journal_replayed){0};
     if (!d->journal_found && log_synced__journal(d).salt != 0)
         (void)err_set(&out->damage, ERR_NOTFOUND, "it was deleted");
-    int rc = 0;
+    int rc = sync_before_appends(d, msg);
     for (struct journal_found *f = d->journal_found; f && rc == 0; f = f->next)
         rc = replay_journal(d, f, out, msg);
     bool has_damage = out->damage.text[0] != 0;
@@ -380,7 +514,7 @@ int journal_replay(struct log_dir *d, struct journal_replayed *out, struct errms
         log_synced__distrust_flags(d);
     if (rc == 0)
         rc = log_synced__settle_flags(d, msg); // while the evidence against them exists
-    if (rc == 0 && (d->journal_found || d->had_failed_sync))
+    if (rc == 0 && (d->replay_syncs || d->had_failed_sync))
         rc = sync_logs(d, msg);
     if (rc == 0 && (d->journal_found || has_damage))
         rc = log_journal__remove(d, msg);

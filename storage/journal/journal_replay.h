@@ -17,8 +17,8 @@ struct journal_replayed {
     struct errmsg damage; // what is wrong with the journal; empty: nothing
 };
 
-// Replays the journal, syncs the logs and removes the journal. Call it once all logs are open, before their
-// first use. After an error the journal stays, and the directory must not be used. Slow.
+// Replays the journal, syncs the logs together and removes the journal. Call it once all logs are open,
+// before their first use. After an error the journal stays, and the directory must not be used. Slow.
 int journal_replay(struct log_dir *d, struct journal_replayed *out, struct errmsg *msg);
 
 // The end of the intact batches that recovery has cut off the log, or that the journal had; 0 if the log
@@ -34,6 +34,11 @@ void journal_replay_forget_incomplete(struct log_dir *d); // once their cutoff f
 bool journal_replay__is_due(struct log_dir *d); // the directory has a journal
 // Scans the journal, and puts back the directories of new logs.
 int journal_replay__open(struct log_dir *d, struct errmsg *msg);
+// Until the replay: whether the scan has found all that the last process wrote to a journal, if anything.
+bool journal_replay__is_whole(const struct log_dir *d);
+// Whether the replay will continue a log that ends at `from`, at least up to `end` and into `epoch`.
+bool journal_replay__restores(const struct partition_log *log, log_offset from, log_offset end,
+                              leader_epoch epoch);
 void journal_replay__close(struct log_dir *d);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Walks the whole ring for the newest record, and then the records from its tail on.
+// Searches the ring for the newest record, and then the records from its tail on.
 #include "storage/journal/journal_scan.h"
 
 #include <stdio.h>
@@ -9,6 +9,8 @@
 #include "core/record/batch.h"
 
 #define NAME_BYTES 264 // "TOPIC-N" with its NUL
+// Searched behind the newest record. The next one would begin within the size of one, but damage may hide it.
+#define QUIET_BYTES (3ULL * JOURNAL_RECORD_BYTES_MAX)
 
 // ---- records ----------------------------------------------------------------------------------------------
 typedef int record_visitor(struct journal_scan *s, void *data, const struct journal_record *r);
@@ -41,6 +43,29 @@ static int note_newest(struct journal_scan *s, void *data, const struct journal_
         s->tail = r->tail;
     }
     return 0;
+}
+
+// The sync checkpoint names a record of the last moments, so the search begins there and need not go far.
+// If that record is not found, or the checkpoint is of another file, it takes the whole ring.
+static int find_newest(struct journal_scan *s, struct journal_checkpoint known)
+{
+    uint64_t ring = s->header.ring_bytes;
+    bool is_guided = known.salt == s->header.salt && !s->damage.text[0];
+    uint64_t from = is_guided && known.head > 0 ? (known.head - 1) % ring : 0;
+    from -= from % JOURNAL_BLOCK_BYTES;
+    from -= from < JOURNAL_RECORD_BYTES_MAX ? from : JOURNAL_RECORD_BYTES_MAX;
+    int rc = 0;
+    for (uint64_t searched = 0, quiet = 0; rc == 0 && searched < ring;) {
+        if (is_guided && s->head >= known.head && quiet >= QUIET_BYTES)
+            break;
+        uint64_t head = s->head;
+        uint64_t step = ring - from < JOURNAL_RECORD_BYTES_MAX ? ring - from : JOURNAL_RECORD_BYTES_MAX;
+        rc = each_record(s, from, from + step, note_newest, NULL);
+        quiet = s->head > head ? 0 : quiet + step;
+        searched += step;
+        from = (from + step) % ring;
+    }
+    return rc;
 }
 
 // The records from `pos` on are missing, up to the next one that is taken.
@@ -151,6 +176,8 @@ static int note_entry(struct journal_scan *s, void *data, const struct journal_e
         log->is_new = e->kind == JOURNAL_FIRST_BATCHES;
         log->base = base;
     }
+    if (begins || base != log->end)
+        log->run_base = base;
     log->topic_id = e->topic_id;
     log->may_be_invalid = false;
     for (struct batch_iter it = batch_iter_of(e->batches); batch_iter_next(&it);) {
@@ -175,7 +202,7 @@ int journal_scan_init(struct journal_scan *s, struct journal_file file, struct j
     }
     if (file.size - JOURNAL_BLOCK_BYTES != s->header.ring_bytes)
         (void)err_set(&s->damage, ERR_CORRUPT, "its size has changed");
-    rc = each_record(s, 0, s->header.ring_bytes, note_newest, NULL);
+    rc = find_newest(s, known);
     if (rc == 0)
         rc = walk_chain(s, &(struct chain){.lacks = note_missing, .take = note_entry});
     if (known.salt != 0 && known.salt != s->header.salt) {

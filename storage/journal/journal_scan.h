@@ -28,6 +28,7 @@ struct journal_log {
     uint64_t sure_from;      // a missing record may have invalidated the entries in front of this place
     bool is_new;             // the entry at that place is a JOURNAL_FIRST_BATCHES
     log_offset base;         // of that entry
+    log_offset run_base;     // the entries from this offset on follow each other without a gap
     log_offset end;          // of the last entry
     leader_epoch last_epoch; // of the last entry
     bool may_be_invalid;     // a missing record may have invalidated all entries

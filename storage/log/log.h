@@ -84,6 +84,7 @@ struct plog_recovery {
     bool scanned;          // segments were read because there was no clean stop
     bool cut;              // something was cut off
     bool dropped;          // and there was no room to keep it
+    bool had_unfinished;   // instead of a cut: an unfinished write was removed (log_unfinished.h)
     bool metadata_missing; // no partition.metadata was there (it is written anew, nothing is deleted)
     bool unreadable; // the first bad batch was whole by its header but its checksum or content wrong (else:
                      // torn)
@@ -330,6 +331,15 @@ int plog_aborted_in(struct partition_log *log, log_offset from, log_offset to, s
 // `offset` (nothing happens if that is at or past the end). Indexes, epochs and producer state follow; the
 // recovery point is lowered. The log ends below `offset` if that lies inside a batch or a gap. Slow.
 int plog_truncate_to(struct partition_log *log, log_offset offset, struct errmsg *msg);
+// A follower calls the next two before it truncates uncommitted records. The records may be synced, and the
+// checkpoints may say so. If the power failed after the truncation, the start would find a log that ends
+// below its recovery point, and report a loss. So the checkpoints must first stop counting on anything above
+// the high watermark. One write of them serves all logs that have announced a truncation by then, and a
+// failover announces thousands before the first is prepared. The announcement does not wait for the disk. It
+// ends with the truncation, or when the log leads or is given records again.
+void plog_announce_truncation(struct partition_log *log);
+// Announces it and waits for the checkpoints. `lock` is as in log_prepare.h, or NULL. Slow.
+int plog_prepare_truncation(struct partition_log *log, struct mutex *lock, struct errmsg *msg);
 // Empties the log and lets it begin at `offset`, which is its new log start as well. ERR_NOSPACE: it is empty
 // and begins there, but has no segment yet, so that a restart may not know where; try again. Slow.
 int plog_truncate_fully(struct partition_log *log, log_offset offset, struct errmsg *msg);

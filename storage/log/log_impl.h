@@ -130,7 +130,7 @@ struct partition_log {
     _Atomic int64_t first_base;       // base offset of the first segment, once its name tells it after a
                                       // crash too; -1 not known
     _Atomic int64_t recovery_on_disk; // recovery point that the checkpoint file has
-    int64_t recovery_pending;         // the value being written (checkpoint writer only)
+    int64_t recovery_pending;         // the value being written; under the directory's mutex
     uint64_t size;                    // bytes of all segments
     struct log_loaded *loaded;        // NULL while idle
     struct log_loan *loan;            // while idle and a thread works on a clone; else NULL
@@ -149,14 +149,15 @@ struct partition_log {
     leader_epoch epoch_due;               // begun at the end while the log was not loaded; -1 none
     _Atomic leader_epoch watermark_epoch; // see log_watermark.c; -1 none
     _Atomic bool on_disk;                 // the partition's directory exists
-    _Atomic bool damaged; // some segment is damaged above the log start (log_damaged_ranges.h)
-    bool appends_held;    // see plog_hold_appends
-    bool may_set_flag;    // the log has led or followed in this process, or has a valid flag
-    bool has_valid_flag;  // see log_synced_has_valid_flag; constant once all logs are open
-    bool future;          // the incomplete target of a move (log_future.h)
-    bool expendable;      // its failures say nothing about the log directory (plog_future_open)
-    bool no_producers;    // metadata log: no producer ids
-    bool changed;         // differs from what the manifest or the last close said
+    _Atomic bool damaged;           // some segment is damaged above the log start (log_damaged_ranges.h)
+    _Atomic bool awaits_truncation; // see plog_announce_truncation
+    bool appends_held;              // see plog_hold_appends
+    bool may_set_flag;              // the log has led or followed in this process, or has a valid flag
+    bool has_valid_flag;            // see log_synced_has_valid_flag; constant once all logs are open
+    bool future;                    // the incomplete target of a move (log_future.h)
+    bool expendable;                // its failures say nothing about the log directory (plog_future_open)
+    bool no_producers;              // metadata log: no producer ids
+    bool changed;                   // differs from what the manifest or the last close said
 };
 
 // ---- log_loan.c -------------------------------------------------------------------------------------------
@@ -449,6 +450,15 @@ static inline bool plog__survives_cut(const struct partition_log *log, log_offse
     log_offset start = plog__load(&log->start);
     return offset > start || (offset == start && log->prefix != NULL);
 }
+// The recovery point as the checkpoints may have it. No lock.
+static inline log_offset plog__recovery_to_store(const struct partition_log *log)
+{
+    bool is_capped = atomic_load(&log->awaits_truncation); // first, because the truncation ends it last
+    log_offset recovery = plog__load(&log->recovery);
+    log_offset cap = is_capped ? plog__load(&log->watermark) : recovery;
+    return recovery < cap ? recovery : cap;
+}
+void plog__end_announcement(struct partition_log *log); // of a truncation; log_synced__note must follow
 // Cuts the end off at `offset`, which is inside the log or a batch's end: whatever the log start is, older
 // batches and what is known of producers stay. ERR_RANGE: the batch that holds `offset` begins below the log
 // start.

@@ -76,14 +76,15 @@ static void drop_stray_snapshots(struct partition_log *log)
 }
 
 // What an unfinished truncation removed must not come back between this log's end and what is appended to it.
-// Unless recovery has changed the directory itself, the sync can wait for that append or a flush. A log
-// without segments is never flushed.
+// The sync can wait for that append or a flush if recovery has not changed the directory itself, or if the
+// replay is about to sync all logs at once. Only the replay syncs a log without segments.
 static int sync_or_postpone(struct partition_log *log, const char *dir, bool untouched, struct errmsg *msg)
 {
-    log->loaded->recovered_unsynced = untouched;
-    if (untouched)
+    bool waits = untouched || (log->dir->replay_syncs && !log->no_producers && !log->dir->had_failed_sync);
+    log->loaded->recovered_unsynced = waits;
+    if (waits)
         plog__store(&log->first_base, -1);
-    int rc = untouched ? 0 : log_dir_fs(log->dir)->ops->sync_dir(log_dir_fs(log->dir), dir);
+    int rc = waits ? 0 : log_dir_fs(log->dir)->ops->sync_dir(log_dir_fs(log->dir), dir);
     return rc ? err_set(msg, rc, "cannot sync the directory %s: %s", dir, err_text(rc)) : 0;
 }
 
@@ -316,8 +317,8 @@ static int store_findings(struct load *o, struct errmsg *msg)
 //
 // Kafka deletes all that follows a bad batch. Kraft keeps it unless the disk is full: log_recover.c says
 // which bad bytes end the log and go into a cutoff file, and which become a damaged range that a replica
-// repairs. The load itself reports no loss. The log directory later compares the new end with its checkpoints
-// (log_dir_losses.h).
+// repairs. Only an unfinished write is not worth keeping (log_unfinished.h). The load itself reports no loss.
+// The log directory later compares the new end with its checkpoints (log_dir_losses.h).
 //
 // There are two more exceptions. Files that are not those which this broker left are a restored copy
 // (log_verdict.h), which shows after step 1 or once the end is known; the caller then adopts them and loads
@@ -335,7 +336,8 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
         rc = settle_offsets(&o, msg);
     if (rc)
         return rc;
-    if (plog__verdict(log, &log->expected, *found | (report->cut ? FOUND_CUT : 0)) == LOG_COPIED)
+    if (plog__verdict(log, &log->expected,
+                      *found | (report->cut || report->had_unfinished ? FOUND_CUT : 0)) == LOG_COPIED)
         return ERR_STATE;
     if (plog__load(&log->end) < plog__load(&log->start))
         return continue_at_start(log, report, msg);

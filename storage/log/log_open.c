@@ -422,8 +422,12 @@ int plog_set_topic_id(struct partition_log *log, struct uuid topic_id, struct er
         return 0;
     char dir[LAYOUT_PATH_BYTES];
     plog__dir(log, dir);
-    int rc = partition_metadata_write(log_dir_fs(log->dir), dir, topic_id, true, msg);
-    log->metadata = rc == 0 ? METADATA_SYNCED : METADATA_MISSING;
+    // A power cut takes this file from many new logs at once. Without records, they are like new ones again.
+    bool durable = !log->loaded || plog_end_offset(log) > 0;
+    int rc = partition_metadata_write(log_dir_fs(log->dir), dir, topic_id, durable, msg);
+    log->metadata = rc ? METADATA_MISSING : durable ? METADATA_SYNCED : METADATA_UNSYNCED;
+    if (!durable)
+        log->loaded->names_changed++;
     return rc ? plog__failed(log, rc, msg, "cannot write partition.metadata") : 0;
 }
 

@@ -18,12 +18,14 @@
 //
 // A damaged range needs a known offset at which the log goes on. Without one, the log ends there too. So does
 // a broker's copy of the metadata log (`no_producers`), which is not repaired but fetched again. What
-// follows the end, with all later segments, is moved into cutoff files (log_salvage.h) and reported.
+// follows the end, with all later segments, is moved into cutoff files (log_salvage.h) and reported, unless
+// it is known to be an unfinished write (log_unfinished.h).
 #include <stdio.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/log/log_damaged_ranges.h"
+#include "storage/log/log_unfinished.h"
 #include "storage/aside/log_salvage.h"
 
 // ---- reading a segment ------------------------------------------------------------------------------------
@@ -338,6 +340,33 @@ static int cut(struct recovery *r, unsigned at, struct errmsg *msg)
         plog__damaged_range_remove(r->log, s, &s->damaged_ranges[s->damaged_ranges_count - 1]);
     return drop_after(r, at, msg);
 }
+
+static bool has_damage_from(const struct recovery *r, unsigned at)
+{
+    const struct log_loaded *l = r->log->loaded;
+    for (unsigned i = at; i < l->count; i++) {
+        const struct segment *s = l->segments[i];
+        if (s->damaged_ranges_count && s->damaged_ranges[s->damaged_ranges_count - 1].to >= r->next)
+            return true;
+    }
+    return false;
+}
+
+// Ends the log at the bad bytes of segment `i`, or in front of that segment if it is `apart` from the others.
+static int end_log(struct recovery *r, unsigned i, bool apart, struct errmsg *msg)
+{
+    struct segment *const *segments = r->log->loaded->segments;
+    struct log_tail_start tail = {.segment = apart ? i - 1 : i,
+                                  .pos = apart ? segments[i - 1]->size : r->end,
+                                  .next = r->next,
+                                  .epoch = r->epoch,
+                                  .is_short = apart ? segments[i]->base > r->next : r->torn};
+    if (has_damage_from(r, tail.segment) || !plog__is_unfinished(r->log, &tail))
+        return apart ? drop_after(r, i - 1, msg) : cut(r, i, msg);
+    r->report->had_unfinished = true;
+    return plog__remove_unfinished(r->log, &tail, msg);
+}
+
 // A segment that was finished as a closed one is the last one after all.
 static int reopen_closed(struct recovery *r, unsigned i, struct errmsg *msg)
 {
@@ -380,11 +409,11 @@ static int recover_segment(struct recovery *r, unsigned i, log_offset intact_bel
                        r->at.dir, (long long)s->base, (unsigned long long)r->end, (long long)r->next,
                        (long long)intact_below);
     if (rc == 0 && apart) { // the one before is the last that counts: make it the active one
-        rc = drop_after(r, i - 1, msg);
+        rc = end_log(r, i, true, msg);
         return rc ? rc : reopen_closed(r, i - 1, msg);
     }
     if (rc == 0 && r->bad)
-        rc = cut(r, i, msg);
+        rc = end_log(r, i, false, msg);
     if (rc)
         return rc;
     if (i + 1 < l->count)

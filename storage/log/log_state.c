@@ -251,6 +251,7 @@ int plog_assign_epoch(struct partition_log *log, leader_epoch epoch, log_offset 
     else
         plog__begin_epoch(log, epoch, start);
     log->may_set_flag = true;
+    plog__end_announcement(log);
     log_synced__note(log);
     return plog__need_online(log, msg);
 }

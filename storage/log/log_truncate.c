@@ -10,6 +10,31 @@
 #include "storage/dir/shm_checkpoint.h"
 #include "storage/small_file.h"
 
+void plog_announce_truncation(struct partition_log *log)
+{
+    atomic_store(&log->awaits_truncation, true);
+    log_synced__note(log);
+}
+
+void plog__end_announcement(struct partition_log *log)
+{
+    if (atomic_exchange(&log->awaits_truncation, false))
+        log_dir__touch(log->dir, false);
+}
+
+int plog_prepare_truncation(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
+{
+    plog_announce_truncation(log);
+    log_offset committed = plog_high_watermark(log);
+    int rc = 0;
+    if (log_dir__stores_more(log, committed)) { // first, because it syncs the sync checkpoint too
+        plog__release(log, lock);
+        rc = log_dir__store_less(log, committed, msg);
+        plog__reacquire(log, lock);
+    }
+    return rc ? rc : log_synced__lower(log, lock, msg);
+}
+
 // The process may die in the middle of a truncation, and its checkpoints must not make a loss of that. A slot
 // that cannot be written takes the directory offline.
 static int suspend_checkpoints(struct partition_log *log, struct errmsg *msg)
@@ -22,6 +47,7 @@ static int suspend_checkpoints(struct partition_log *log, struct errmsg *msg)
 static int renew_checkpoints(struct partition_log *log, struct errmsg *msg)
 {
     shm_checkpoint__note(log, epoch_cache_at(&log->loaded->epochs, plog__load(&log->end) - 1));
+    plog__end_announcement(log);
     log_synced__note(log);
     return plog__need_online(log, msg) ? ERR_IO : 0; // ERR_OFFLINE would say that nothing has changed
 }

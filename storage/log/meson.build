@@ -34,6 +34,7 @@ storage_sources += files(
   'log_time.c',
   'log_truncate.c',
   'log_txn.c',
+  'log_unfinished.c',
   'log_unreported.c',
   'log_verdict.c',
   'log_visit.c',

@@ -187,6 +187,12 @@ static struct log_reach reach_of_leader(const struct partition *p, const struct 
                               .is_partial = !a->reach.is_told};
 }
 
+// A repair's cut has no epoch. It removes records that the leader has too, and is a loss of this replica.
+static bool drops_divergent_end(const struct follower_action *a)
+{
+    return a->step == FOLLOWER_TRUNCATE && a->epoch >= 0;
+}
+
 // Whether the action needs file work. An idle follower leaves its log unloaded.
 static bool would_block(struct partition *p, const struct follower_action *a, time_ms now)
 {
@@ -213,6 +219,8 @@ enum follow_result partition_follow(struct partition *p, struct follower_positio
         result = FOLLOW_WOULD_BLOCK;
     else if (result == FOLLOW_READY)
         result = append(p, a, now, wl, why) == 0 ? read_position(p, at) : FOLLOW_FAILED;
+    if (result == FOLLOW_WOULD_BLOCK && drops_divergent_end(a))
+        plog_announce_truncation(p->log);
     mutex_unlock(&p->lock);
     return result;
 }
@@ -269,6 +277,8 @@ enum follow_result partition_follow_blocking(struct partition *p, struct followe
         (void)err_set(why, ERR_IO, "the log cannot be loaded");
         result = FOLLOW_FAILED;
     }
+    if (result == FOLLOW_READY && drops_divergent_end(a) && !is_outdated(p, at, a)) // releases the lock
+        result = plog_prepare_truncation(p->log, &p->lock, why) == 0 ? check(p, at, why) : FOLLOW_FAILED;
     struct follow_step step = {.p = p, .at = at, .action = a, .now = now, .wl = wl};
     struct partition_cut cut = {.recheck = check_still_following, .data = &step};
     if (result == FOLLOW_READY)

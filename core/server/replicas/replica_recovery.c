@@ -8,6 +8,7 @@
 #include "storage/format/foreign.h"
 #include "storage/journal/journal_replay.h"
 #include "storage/dir/log_dir_losses.h"
+#include "storage/dir/log_synced.h"
 #include "storage/log/log_future.h"
 #include "storage/dir/shm_checkpoint.h"
 
@@ -32,6 +33,7 @@ struct dir_recovery {
     bool reads_logs;        // some log is not in a manifest
     atomic_size_t next;     // log to take in this phase
     atomic_uint recovered;  // logs that were scanned
+    atomic_uint unfinished; // of those, the ones that ended in an unfinished write
     atomic_uint taken_over; // logs of other software
     atomic_bool has_copies; // some log was copied or moved in
     atomic_bool failed;
@@ -102,7 +104,10 @@ static void report(struct dir_recovery *d, const char *name, const struct plog_r
                  "log=%s segment=%lld position=%llu bytes=%llu batches_after=%u kept_as=%s end_offset=%lld",
                  name, (long long)r->cut_segment, (unsigned long long)r->cut_pos,
                  (unsigned long long)r->cut_bytes, r->batches_after, r->kept_as, (long long)r->end_offset);
-    else if (r->scanned && (before < RECOVERED_LINES_MAX || r->indexes_rebuilt > 0))
+    else if (r->had_unfinished && atomic_fetch_add(&d->unfinished, 1) < RECOVERED_LINES_MAX)
+        log_info(log, "log", "removed an unfinished write from the end of a log", "log=%s end_offset=%lld",
+                 name, (long long)r->end_offset);
+    else if (r->scanned && !r->had_unfinished && (before < RECOVERED_LINES_MAX || r->indexes_rebuilt > 0))
         log_info(log, "log", "log recovered", "log=%s end_offset=%lld indexes_rebuilt=%u", name,
                  (long long)r->end_offset, r->indexes_rebuilt);
     if (r->dropped)
@@ -112,7 +117,7 @@ static void report(struct dir_recovery *d, const char *name, const struct plog_r
         log_warn(log, "log", "the log ended below its start; its records are in cutoff files",
                  "log=%s bytes=%llu start_offset=%lld", name, (unsigned long long)r->below_start_bytes,
                  (long long)r->end_offset);
-    if (r->metadata_missing)
+    if (r->metadata_missing && (r->end_offset > 0 || !r->scanned)) // else the log was just being created
         log_warn(log, "log", "partition.metadata was missing", "log=%s", name);
 }
 
@@ -218,6 +223,17 @@ static void replay_journal(struct dir_recovery *d)
     }
 }
 
+// Whether the durability flags prove that the crash took no acknowledged record from the logs that are here.
+// One that a crash has left empty and without its topic id cannot be matched with its flag.
+static bool has_proof(const struct dir_recovery *d)
+{
+    bool proves = log_synced_flag_epoch(d->dir) >= 0;
+    for (const struct found_log *f = d->logs; f < d->logs + d->count && proves; f++)
+        proves = log_synced_has_valid_flag(f->log) ||
+                 (uuid_is_zero(plog_topic_id(f->log)) && plog_end_offset(f->log) == 0);
+    return proves;
+}
+
 // Opens the logs that no thread has, and hands all of them to the manager.
 static void finish(struct dir_recovery *d, mono_us began)
 {
@@ -234,7 +250,6 @@ static void finish(struct dir_recovery *d, mono_us began)
             mem_free(f->name);
         }
     }
-    mem_free(d->logs);
     if (d->failed)
         return;
     log_dir_find_losses(d->dir);
@@ -243,7 +258,7 @@ static void finish(struct dir_recovery *d, mono_us began)
     struct errmsg why;
     int err = shm_checkpoint_start(d->dir, &why);
     log_dir_loaded(d->dir);
-    if (d->recovered > 0 && err != 0)
+    if (d->recovered > 0 && err != 0 && !has_proof(d))
         log_warn(d->m->env->log, "log", "the last stop may have lost records that were not flushed",
                  "dir=%s reason=\"%s\"", log_dir_path(d->dir), why.text);
     if (d->recovered > 0)
@@ -280,6 +295,8 @@ void replica_recover_all(struct replica_manager *m, struct dir_outcome *outcomes
     for (unsigned i = 0; i < m->dirs_count; i++)
         if (dirs[i].dir)
             finish(&dirs[i], began);
+    for (unsigned i = 0; i < m->dirs_count; i++)
+        mem_free(dirs[i].logs);
     mem_free(r.threads);
     mem_free(dirs);
 }

@@ -369,12 +369,14 @@ static void disk_changed(struct sim_ledger *l, const struct sim_note *n)
 // A line that tells of loss: of a partition by its name, or of a whole directory of a broker that holds it.
 static void told(struct sim_ledger *l, const struct sim_note *n)
 {
-    if (n->error > LOG_LEVEL_WARN || !n->node || !n->text)
+    // Damage to the newest synced block of a log can look just like an unfinished write.
+    bool is_unfinished = n->text && strstr(n->text, "removed an unfinished write");
+    if ((n->error > LOG_LEVEL_WARN && !is_unfinished) || !n->node || !n->text)
         return;
     bool directory = strncmp(n->text, "log: log directory", 18) == 0;
     bool lacks_directory = strstr(n->text, "replica's log directory is missing") != NULL;
     // A start cuts a log at the first damage, and keeps a log aside whose topic id cannot be read.
-    bool cuts = strstr(n->text, "truncated a corrupt log") || strstr(n->text, "torn tail") ||
+    bool cuts = strstr(n->text, "truncated a corrupt log") || strstr(n->text, "torn tail") || is_unfinished ||
                 strstr(n->text, "was set aside");
     if (directory && strstr(n->text, "offline"))
         lose_unsynced(l, n);

@@ -37,6 +37,7 @@ groups = [
   'remote_formats',
   'retention',
   'side_files',
+  'start',
   'stops',
   'sync_point',
   'synced',

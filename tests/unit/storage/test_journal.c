@@ -823,7 +823,7 @@ static void the_good_copy_of_a_damaged_batch_is_kept(void **unused)
     assert_int_equal(replayed.aside_logs, 1);
 }
 
-static void what_recovery_has_cut_counts_as_mended_once_it_is_put_back(void **unused)
+static void what_the_journal_puts_back_never_counts_as_cut(void **unused)
 {
     (void)unused;
     vfs_faulty_write_back(s.disk);
@@ -831,7 +831,7 @@ static void what_recovery_has_cut_counts_as_mended_once_it_is_put_back(void **un
     assert_int_equal(vfs_faulty_overwrite(s.disk, SEGMENT, 5120, SLICE_LIT("a torn sector")), 0);
     assert_int_equal(store_try_open_dir(&s, NULL), 0);
     t = store_reopen(&s, "t", false, NULL);
-    assert_true(journal_replay_missed_end(t) > 0);
+    assert_int_equal(journal_replay_missed_end(t), 0);
     assert_int_equal(journal_replay(s.dir, &replayed, NULL), 0);
     assert_int_equal(journal_replay_missed_end(t), 0);
     assert_t_has(BATCHES);
@@ -842,6 +842,7 @@ static void no_moment_of_a_recovery_forgets_its_cut(void **unused)
 {
     (void)unused;
     for (uint64_t n = 1, reached = 1; reached; n++) {
+        assert_int_equal(append(t, 1, 10), 0); // which the journal lacks
         vfs_faulty_write_back(s.disk);
         cut_power();
         assert_int_equal(vfs_faulty_overwrite(s.disk, SEGMENT, 5120, SLICE_LIT("a torn sector")), 0);
@@ -853,7 +854,7 @@ static void no_moment_of_a_recovery_forgets_its_cut(void **unused)
         cut_power();
         assert_int_equal(store_try_open_dir(&s, NULL), 0);
         t = store_reopen(&s, "t", false, NULL);
-        assert_int_equal(journal_replay_missed_end(t), BATCHES);
+        assert_int_equal(journal_replay_missed_end(t), BATCHES + 1);
         log_dir_settle_losses(s.dir);
         assert_int_equal(journal_replay_missed_end(t), 0);
         drop();
@@ -953,7 +954,7 @@ TEST_GROUP("journal")
         TEST(the_journal_of_an_earlier_process_is_not_replayed),
         TEST(a_new_journal_is_not_held_to_the_note_of_the_last),
         TEST(the_good_copy_of_a_damaged_batch_is_kept),
-        TEST(what_recovery_has_cut_counts_as_mended_once_it_is_put_back),
+        TEST(what_the_journal_puts_back_never_counts_as_cut),
         TEST(no_moment_of_a_recovery_forgets_its_cut),
         TEST(a_crashed_directory_is_still_known_as_krafts),
         TEST(a_journal_that_is_deleted_after_the_crash_is_reported),

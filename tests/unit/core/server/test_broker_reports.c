@@ -254,6 +254,23 @@ static void a_replica_that_has_moved_away_still_reports_its_truncation(void **st
     partition_unref(p);
 }
 
+// The clean stop makes the checkpoints count the uncommitted batch as synced.
+static void a_truncation_of_uncommitted_records_is_no_loss_after_a_power_cut(void **state)
+{
+    uint8_t *batch = arena_dup(&f.arena, good.data, batch_bytes);
+    batch_set_base_offset(batch, BATCHES + 2);
+    struct follower_action append = {
+        .step = FOLLOWER_APPEND, .records = slice_of(batch, batch_bytes), .high_watermark = BATCHES + 2};
+    assert_int_equal(act(append), FOLLOW_READY);
+    fixture_restart(&f, true);
+    load();
+    truncate_to(BATCHES + 2);
+    vfs_faulty_write_back(world_host_disk(f.host));
+    fixture_lose_power(&f);
+    assert_int_equal(partition()->state.log_end, BATCHES + 2);
+    assert_int_equal(begun, 0);
+}
+
 #define REPORT_TEST(name) cmocka_unit_test_setup_teardown(name, start_following, teardown)
 
 TEST_GROUP("broker_reports")
@@ -269,6 +286,7 @@ TEST_GROUP("broker_reports")
         REPORT_TEST(skipped_segments_are_stored_before_the_new_start_and_not_under_the_lock),
         REPORT_TEST(skipped_segments_are_stored_before_any_new_list),
         REPORT_TEST(a_replica_that_has_moved_away_still_reports_its_truncation),
+        REPORT_TEST(a_truncation_of_uncommitted_records_is_no_loss_after_a_power_cut),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
