@@ -382,14 +382,6 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .ends = "with that adoption",
             .row = "Damage makes a log look like",
         },
-    [EXCUSE_STALE_RECOVERY_POINT] =
-        {
-            .name = "stale-recovery-point",
-            .cause = "a follower truncates uncommitted records that it has synced, and then loses power",
-            .scope = "that this broker lists offsets of those very records as lost",
-            .ends = "when the listing is confirmed",
-            .row = "A follower truncates uncommitted records that it had synced",
-        },
     [EXCUSE_CHANGING_LEADERS] =
         {
             .name = "changing-leaders",

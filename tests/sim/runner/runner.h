@@ -51,19 +51,7 @@ struct run_examination {
 };
 
 // A node as the executor sees it.
-#define RUN_TRUNCATIONS 32 // of a node that are remembered; a forgotten one excuses nothing
-
-// A follower has truncated the uncommitted offsets [from, to) of a log.
-struct run_truncation {
-    char log[48]; // "TOPIC-N"
-    log_offset from, to;
-    bool precedes_power_cut;
-};
-
 struct run_node {
-    struct run_truncation truncations[RUN_TRUNCATIONS]; // a ring
-    unsigned truncations_count;                         // in the whole run
-
     struct run_examination examination;
     struct vfs_watch_ages hung; // of the calls that wait for its stuck disk
     mono_us faulty_us;          // when it last had a fault

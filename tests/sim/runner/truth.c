@@ -282,25 +282,9 @@ static void note_too_new(struct run *r, const struct sim_node *n)
     }
 }
 
-static void note_truncations(struct run_node *x, const struct sim_note *n)
-{
-    const char *line = n->kind == NOTE_LOG ? strstr(n->text, "truncated the log to match the leader") : NULL;
-    if (line) {
-        struct run_truncation *t = &x->truncations[x->truncations_count++ % RUN_TRUNCATIONS];
-        const char *log = strstr(line, " log=") + strlen(" log=");
-        *t = (struct run_truncation){
-            .from = strtoll(strstr(line, " new_end=") + strlen(" new_end="), NULL, 10),
-            .to = strtoll(strstr(line, " old_end=") + strlen(" old_end="), NULL, 10)};
-        (void)snprintf(t->log, sizeof t->log, "%.*s", (int)strcspn(log, " "), log);
-    }
-    for (unsigned i = 0; n->kind == NOTE_NODE_DOWN && n->cause == CAUSE_MACHINE && i < RUN_TRUNCATIONS; i++)
-        x->truncations[i].precedes_power_cut = true;
-}
-
 static void note_node(struct run *r, const struct sim_note *n)
 {
     struct run_node *x = run_node_of(r, n->node);
-    note_truncations(x, n);
     // As on Linux, a failed write-back may be reported to a later process.
     bool is_late_error = n->kind == NOTE_LOG && strstr(n->text, "input/output error") &&
                          vfs_faulty_failed(world_host_disk(n->node->host)) > 0;
@@ -532,25 +516,6 @@ static bool was_txn_state_listed_as_lost(struct run *r)
     return false;
 }
 
-// The recovery point on the disk falls only with the next append or checkpoint. After a power cut before
-// that, the broker cannot tell its own truncation from a loss.
-static bool lists_its_truncation(struct run *r, const struct ledger_partition *p,
-                                 const struct record_loss *loss)
-{
-    const struct sim_node *n = sim_broker(&r->sim, loss->broker);
-    if (!n || !slice_equal_str(loss->cause, LOSS_LOG_LOST))
-        return false;
-    char name[48];
-    (void)snprintf(name, sizeof name, "%s-%d", p->topic, p->partition);
-    for (unsigned i = 0; i < RUN_TRUNCATIONS; i++) {
-        const struct run_truncation *t = &run_node_of(r, n)->truncations[i];
-        if (t->precedes_power_cut && strcmp(t->log, name) == 0 && loss->from >= t->from &&
-            loss->from < loss->to && loss->to <= t->to)
-            return sim_excused(&r->sim, EXCUSE_STALE_RECOVERY_POINT);
-    }
-    return false;
-}
-
 // A broker of a cluster that syncs proves that a power cut took nothing, unless recovery has cut the log.
 static bool may_be_listed(struct run *r, const struct ledger_partition *p, const struct record_loss *loss)
 {
@@ -575,7 +540,7 @@ static bool may_be_listed(struct run *r, const struct ledger_partition *p, const
     bool has_evidence = slice_equal_str(loss->cause, LOSS_UNCLEAN_ELECTION) || !has_only_crashed(r) ||
                         ((was_cut || was_gone) && !run_truth_can_prove(r, p));
     if (!loss_is_only_possible(loss->cause, loss->to) && !has_evidence)
-        return lists_its_truncation(r, p, loss);
+        return false;
     // A promise that takes the place of a clean mark may be that of a snapshot.
     bool lacks_mark =
         !plan_is_replicated(r->sim.plan) && run_node_of(r, sim_broker(&r->sim, loss->broker))->has_stopped;
