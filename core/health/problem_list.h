@@ -246,7 +246,7 @@ PROBLEM(LOADING, "loading", WARNING, "brokers",
 PROBLEM(UNCLEAN_SHUTDOWN, "unclean_shutdown", WARNING, "partitions",
     "a crash may have cost 1 partition its unsynced records", "a crash may have cost {count} partitions their unsynced records",
     "no loss was detected. This warning ends a day after the crash, whose time 'kraft-admin history' shows. "
-    "With log.flush.interval.messages=1, a crash costs no record")
+    "A topic that synced each write has lost no acknowledged record, unless its disk is faulty or outdated")
 PROBLEM(RESTORE_SET_ASIDE, "restore_set_aside", WARNING, "partitions",
     "a restored copy was set aside, because another replica kept the partition's log",
     "{count} restored copies were set aside, because other replicas kept their partitions' logs",

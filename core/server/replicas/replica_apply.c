@@ -71,6 +71,19 @@ static void checkpoint_taken_logs(struct applying *a)
     }
 }
 
+// A log without a durability flag on the disk leaves a possible loss after a power cut, even if it is empty.
+// The periodic sync would come too late for a cut right after a topic's creation.
+static void sync_new_flags(struct applying *a)
+{
+    for (unsigned i = 0; i < a->m->dirs_count && a->has_new_flags && !a->abandoned; i++) {
+        if (replica_manager_dir_is_online(a->m, i) && log_synced_is_due(a->m->dirs[i].dir)) {
+            step_begin(a, a->m->dirs[i].dir);
+            (void)log_synced_sync(a->m->dirs[i].dir, NULL); // a failure takes the directory offline
+            (void)step_end(a);
+        }
+    }
+}
+
 static void warn_of_unmet_need(struct applying *a, const struct image_topic *topic)
 {
     const char *need = a->needs_named < NEEDS_NAMED_MAX ? topic_unmet_need(a->m->env, a->image, topic) : NULL;
@@ -498,6 +511,7 @@ static void take_roles(struct applying *a)
     replica_apply_role(a, DELTA_ROLE_FOLLOWER, follow);
     retry_postponed(a);
     checkpoint_taken_logs(a);
+    sync_new_flags(a);
 }
 
 static void apply_brokers(struct applying *a)

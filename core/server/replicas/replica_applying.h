@@ -15,6 +15,7 @@ struct applying {
     struct stall_guard *guard; // NULL: not watched
     bool abandoned;            // another thread has taken over: change nothing more
     bool took_logs;            // a kept log was opened
+    bool has_new_flags;        // a new partition's log has got its durability flag
     size_t retried;            // how many of the first postponed replicas
     struct hmap deletions;     // topic id -> id of its new event, plus one
     struct hmap

@@ -13,6 +13,7 @@
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/unacknowledged_tails.h"
 #include "storage/dir/log_dir_losses.h"
+#include "storage/dir/log_synced.h"
 #include "storage/log/log_tiered.h"
 
 // A replica that is being created.
@@ -177,6 +178,14 @@ void replica_set_mirror(const struct image *image, struct partition *p)
     }
 }
 
+// Whether the partition was created while this process ran, so that no crash can have taken its records.
+static bool is_new(const struct creation *c)
+{
+    const struct replica_manager *m = c->a->m;
+    return m->seen_image && c->d->before == NULL && partition_in_isr(c->d->after, m->env->settings->id) &&
+           !c->lost.is_of_kept_log && c->lost.loss.kind == LOG_LOSS_NONE && plog_end_offset(c->log) == 0;
+}
+
 static struct partition *open_partition(const struct creation *c)
 {
     struct replica_manager *m = c->a->m;
@@ -191,6 +200,10 @@ static struct partition *open_partition(const struct creation *c)
     partition_loss_init_locked(p, c->lost.loss, c->lost.cut_end);
     partition_note_epochs_locked(p, !m->seen_image && replica_accepts_older_metadata(m), is_alone(c));
     partition_note_adoption_locked(p);
+    if (c->log != NULL && c->rules->log->flush_messages == 1 && is_new(c)) {
+        log_synced_follows(c->log);
+        c->a->has_new_flags = true;
+    }
     mutex_unlock(&p->lock);
     replica_set_mirror(image, p);
     partition_set_restores(p, image);

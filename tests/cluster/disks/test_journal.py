@@ -337,6 +337,29 @@ def test_a_power_cut_lists_a_loss_only_if_the_journal_is_damaged(cluster, disk, 
     assert (report.returncode, 'journal of broker 1 was damaged' in report.stdout) == (has_evidence, bool(fault))
 
 
+def test_a_power_cut_right_after_a_topics_creation_warns_of_nothing(cluster, disk):
+    node, brokers = single(cluster, f'{disk.path}/data')
+    for number in range(3):
+        brokers.create_topic(f'new-{number}', [[1]] * PARTITIONS, {'flush.messages': 1})
+        brokers.produce(f'new-{number}', wire.batch([b'first']))
+        cut_power(disk, node)
+        node.start()
+        assert (values(brokers, f'new-{number}'), possible_losses(node)) == ([b'first'], 0)
+    assert 'may have lost records' not in Path(node.log_path).read_text()
+
+
+def test_a_torn_end_that_the_journal_restores_is_not_called_corrupt(cluster, disk):
+    node, brokers = single(cluster, f'{disk.path}/data')
+    segment = Path(node.data, 't-0', f'{0:020}.log')
+    written = segment.read_bytes()
+    cut_power(disk, node)
+    segment.parent.mkdir(exist_ok=True)
+    segment.write_bytes(written[:100].ljust(len(written), b'\0'))
+    node.start()
+    assert (values(brokers, 't'), list(segment.parent.glob('*.cutoff*'))) == ([b'0', b'1', b'2'], [])
+    assert 'WARN  log:' not in Path(node.log_path).read_text()
+
+
 def test_a_second_power_cut_without_a_write_in_between_lists_no_loss(cluster, disk):
     node, brokers = single(cluster, f'{disk.path}/data')
     for _ in range(2):

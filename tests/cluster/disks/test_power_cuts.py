@@ -14,7 +14,7 @@ import pytest
 import quorum
 import replicated
 from test_journal import PARTITIONS, SYNCING, cut_power, disk, values  # noqa: F401
-from test_losses import losses
+from test_losses import losses, possible_losses
 
 CUTS = 30
 SETTINGS = {**SYNCING, 'min.insync.replicas': 2, 'controller.quorum.election.timeout.ms': 300, 'controller.quorum.fetch.timeout.ms': 600}
@@ -93,3 +93,15 @@ def test_thirty_power_cuts_lose_nothing_and_need_no_person(cluster, disk):  # no
     assert sorted(stored) == sorted(writer.acknowledged)
     assert kraft.admin(nodes[0].address, 'health', '--wait', '90', '--brokers', '3', timeout=120).stdout.count('\n') == 1
     assert losses(nodes[0]) == []
+
+
+@pytest.mark.slow
+def test_a_power_cut_right_after_the_command_that_creates_a_topic_warns_of_nothing(cluster, disk):  # noqa: F811
+    nodes = start_cluster(cluster, disk.path)
+    for node in nodes:  # two of them hear of the topic later than the active controller
+        kraft.admin(node.address, 'health', '--wait', '90', '--brokers', '3', timeout=120)
+        kraft.admin(node.address, 'topics', 'create', f'from-{node.id}', '-p', '100', '-r', '3')
+        cut_power(disk, *nodes)
+        kraft.start_all(nodes)
+    kraft.admin(nodes[0].address, 'health', '--wait', '90', '--brokers', '3', timeout=120)
+    assert possible_losses(nodes[0]) == 0

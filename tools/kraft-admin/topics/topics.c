@@ -15,6 +15,8 @@
 #include "tools/kraft-admin/topics/impact_facts.h"
 #include "tools/kraft-admin/topics/min_isr_order.h"
 
+#define NEW_TOPIC_LOOKS_MAX 20 // about two seconds
+
 // ---- create
 
 // "1:2,2:3": replicas of each partition in turn. False: cannot be read.
@@ -153,6 +155,18 @@ const char *topics_next_named(const struct admin *a, int *next)
     return NULL;
 }
 
+// The controller may answer before the broker has heard of the topic. Until the broker has, its new logs lack
+// their durability flags, and a power cut would leave a warning for a day. The topic exists either way, so a
+// broker that lags is not waited for long.
+static void await_topic(struct admin *a, const json_t *row)
+{
+    struct slice name = slice_str(json_string_value(json_object_get(row, "topic")));
+    int64_t since_ms = 0;
+    for (int looks = 1; look_at(a, name).error_code == KE_UNKNOWN_TOPIC_OR_PARTITION; looks++)
+        if (looks == NEW_TOPIC_LOOKS_MAX || !admin_retry(a, &since_ms))
+            return;
+}
+
 // One request for each topic, so that the limits of a request apply to each alone.
 static int create_all(struct admin *a, struct kp_create_topics_request *q)
 {
@@ -166,6 +180,8 @@ static int create_all(struct admin *a, struct kp_create_topics_request *q)
         int one = admin_report(a, topics_create_one(a, ADMIN_NEEDED, q, rows));
         status = one == ADMIN_OK ? status : one;
     }
+    if (status != ADMIN_UNREACHABLE && json_array_size(rows) > 0 && !q->validate_only)
+        await_topic(a, json_array_get(rows, json_array_size(rows) - 1));
     if (status == ADMIN_UNREACHABLE && json_array_size(rows) == 0)
         json_decref(rows);
     else
