@@ -162,7 +162,13 @@ static int compare_starts_of_copies(const struct log_tally *t, broker_id a, brok
     return are_copies ? sign(y.log.start, x.log.start) : 0;
 }
 
-// Damage counts only between equal ends, because a damaged range can be copied from a shorter log.
+static bool is_eligible(const struct log_tally *t, broker_id id)
+{
+    return partition_in_isr(t->b->p, id) || broker_list_has(PARTITION_LIST(t->b->p, elr), id);
+}
+
+// Damage counts only between equal ends, because a damaged range can be copied from a shorter log. Of two
+// equal logs, only that of an eligible replica is known to be whole; the other would list a possible loss.
 bool best_log__is_better(const struct log_tally *t, const struct log_answer *a, const struct log_answer *b)
 {
     int order = best_log__compare(t, a, b);
@@ -172,7 +178,9 @@ bool best_log__is_better(const struct log_tally *t, const struct log_answer *a, 
         order = compare_starts_of_copies(t, a->broker, b->broker);
     if (order == 0)
         order = sign(best_log__is_lost(t->b, b->broker), best_log__is_lost(t->b, a->broker));
-    return order != 0 ? order > 0 : a->broker == t->last_leader;
+    if (order == 0)
+        order = sign(a->broker == t->last_leader, b->broker == t->last_leader);
+    return order != 0 ? order > 0 : is_eligible(t, a->broker) && !is_eligible(t, b->broker);
 }
 
 // Whether `a` should lead in place of the whole replica `b`, whose disk may be a snapshot. That must erase no
@@ -184,9 +192,7 @@ bool best_log__continues(const struct log_tally *t, const struct log_answer *a, 
         best_log__compare(t, a, b) <= 0)
         return false;
     // A log that a trim has emptied has no epoch to show, but the ISR and the ELR are on one branch.
-    bool is_eligible =
-        partition_in_isr(t->b->p, a->broker) || broker_list_has(PARTITION_LIST(t->b->p, elr), a->broker);
-    if (a->epochs_count == 0 && a->high_watermark > b->end && is_eligible)
+    if (a->epochs_count == 0 && a->high_watermark > b->end && is_eligible(t, a->broker))
         return true;
     leader_epoch last = log_answer_last_epoch(b);
     if (log_answer_last_epoch(a) < last)

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <cmocka.h>
 
+#include "core/controller/best_log_priv.h"
 #include "core/controller/loss/lost_logs.h"
 #include "core/protocol/gen/elect_leaders_request.h"
 #include "core/protocol/gen/elect_leaders_response.h"
@@ -352,6 +353,21 @@ static void a_log_that_makes_up_for_a_loss_leads_after_the_wait(void **state)
     assert_int_equal(leader(), 3);
 }
 
+// Broker 1 has copied as much as broker 3, but only broker 3 is known to have every committed record.
+static void an_eligible_replica_goes_before_an_equal_one_that_was_out_of_sync(void **state)
+{
+    cluster_set_config(k, CONFIG_RESOURCE_TOPIC, "t", "min.insync.replicas", "2");
+    cluster_gone(k, 1);
+    cluster_gone(k, 3);
+    assert_true(broker_list_has(PARTITION_LIST(partition(), elr), 3));
+    struct partition_change change = {
+        .c = cluster_op(k), .topic = image_topic(k->img, topic()), .p = partition()};
+    struct log_tally tally = {.b = &change, .survey = &(struct log_survey){0}, .last_leader = 2};
+    struct log_answer out_of_sync = {.broker = 1, .end = 100}, eligible = {.broker = 3, .end = 100};
+    assert_true(best_log__is_better(&tally, &eligible, &out_of_sync));
+    assert_false(best_log__is_better(&tally, &out_of_sync, &eligible));
+}
+
 static void a_second_loss_does_not_lower_the_end_that_a_leader_must_reach(void **state)
 {
     cluster_gone(k, 1);
@@ -468,6 +484,8 @@ TEST_GROUP("best_log")
         T(an_old_copy_of_a_disk_leads_only_after_all_have_answered),
         T(an_old_copy_of_one_directory_concerns_only_its_own_logs),
         T(a_log_that_makes_up_for_a_loss_leads_after_the_wait),
+        cmocka_unit_test_setup_teardown(an_eligible_replica_goes_before_an_equal_one_that_was_out_of_sync,
+                                        with_elr, stop),
         T(a_second_loss_does_not_lower_the_end_that_a_leader_must_reach),
         T(a_repeated_report_does_not_hit_a_replica_that_has_rejoined),
         T(a_report_voids_an_earlier_proposal_to_admit_the_replica),
