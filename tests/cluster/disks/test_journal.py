@@ -113,6 +113,7 @@ def test_a_power_cut_of_all_nodes_loses_no_record_offset_or_transaction(cluster,
     brokers = replicated.Brokers(nodes)
     brokers.create_topic('t', [[node.id for node in nodes]] * PARTITIONS)
     for first, last in (0, 4), (5, 8):
+        wait_for_journal(nodes[0])
         transact(brokers, range(first, last + 1))
         written = replicated.log_bytes(nodes[0].data, 't')
         cut_power(disk, *nodes)
@@ -128,7 +129,7 @@ def test_a_power_cut_of_all_nodes_loses_no_record_offset_or_transaction(cluster,
 @pytest.mark.slow
 @pytest.mark.parametrize('synced_first', [True, False])
 def test_the_state_of_transactions_is_synced_for_a_single_synced_topic(cluster, disk, synced_first):
-    node = cluster.add(1, extra={**SMALL, 'transaction.state.log.num.partitions': 1, 'transaction.state.log.replication.factor': 1,
+    node = cluster.add(1, extra={**SMALL, **kraft.UNSYNCED, 'transaction.state.log.num.partitions': 1, 'transaction.state.log.replication.factor': 1,
                                  'transaction.state.log.min.isr': 1})
     node.data = f'{disk.path}/data'
     node.format(cluster.cluster_id, '--standalone')
@@ -151,6 +152,20 @@ def test_the_state_of_transactions_is_synced_for_a_single_synced_topic(cluster, 
     assert values(brokers, 't') == [b'first', b'second']
 
 
+def wait_for_journal(node):
+    """Writes bypass a journal until the sync checkpoint names it by its salt."""
+    def is_named():
+        journal = Path(node.data, JOURNAL)
+        if not journal.exists():
+            return False
+        with journal.open('rb') as f:
+            header = f.read(16)
+        return header.startswith(b'KRAFTJ') and header[8:] in Path(node.data, '.kraft-synced').read_bytes()
+    kraft.wait_for('the journal', is_named)
+    with Path(node.data, '.kraft-synced').open('rb') as notes:
+        os.fsync(notes.fileno())
+
+
 def single(cluster, data=None, **options):
     """Its topic t is synced, and has the records 0, 1 and 2."""
     node = cluster.add(1, extra={**SMALL, 'log.retention.ms': -1}, **options)
@@ -158,6 +173,7 @@ def single(cluster, data=None, **options):
     node.format(cluster.cluster_id, '--standalone')
     brokers = replicated.Brokers([node.start()])
     brokers.create_topic('t', [[1]], {'flush.messages': 1})
+    wait_for_journal(node)
     for value in b'0', b'1', b'2':
         brokers.produce('t', wire.batch([value]))
     return node, brokers
@@ -170,10 +186,11 @@ def files(node):
 def test_the_journal_exists_only_while_it_is_used_and_keeps_its_size(cluster):
     node = monitoring.single(cluster, {'kraft.log.journal.bytes': 65536})
     brokers = replicated.Brokers([node])
-    brokers.create_topic('unsynced', [[1]])
+    brokers.create_topic('unsynced', [[1]], kraft.UNSYNCED_TOPIC)
     brokers.produce('unsynced', wire.batch())
     assert files(node) == set()
-    brokers.create_topic('t', [[1]], {'flush.messages': 1})
+    brokers.create_topic('t', [[1]])
+    wait_for_journal(node)
     with wire.Client(node.port) as client:
         for offset in range(brokers.produce('t', wire.batch()) + 1, 100):
             assert client.produce('t', wire.batch([bytes(2000)])) == (wire.NONE, offset)
@@ -231,6 +248,7 @@ def run_other(cluster, disk, software, end):
     node.format(cluster.cluster_id, '--no-initial-controllers')
     brokers = replicated.Brokers([node.start()])
     brokers.create_topic('t', [[1]], {'flush.messages': 1})
+    wait_for_journal(node)
     brokers.produce('t', wire.batch([b'0']))
     subprocess.run(['sync', '-f', disk.path], check=True)  # Kafka does not start with an empty partition.metadata
     for value in b'1', b'2':
@@ -301,7 +319,7 @@ def test_a_directory_that_is_wiped_and_formatted_again_keeps_nothing_of_its_jour
 
 def test_a_slow_sync_delays_no_unsynced_topic(cluster, library):  # noqa: F811
     node, brokers = single(cluster, env={'LD_PRELOAD': library, 'HANG_LINK': f'{cluster.root}/hang'})
-    brokers.create_topic('unsynced', [[1]])
+    brokers.create_topic('unsynced', [[1]], kraft.UNSYNCED_TOPIC)
     brokers.produce('unsynced', wire.batch())
     size = len(replicated.log_bytes(node.data, 't'))
     with wire.Client(node.port) as waiting, wire.Client(node.port) as client:
@@ -408,7 +426,7 @@ def test_a_journal_that_is_deleted_under_the_broker_is_made_anew(cluster, disk):
     assert values(brokers, 't') == [b'0', b'1', b'2', b'3']
 
 
-@pytest.mark.parametrize('settings', [{}, {'log.flush.interval.messages': 1}], ids=['unsynced', 'synced'])
+@pytest.mark.parametrize('settings', [kraft.UNSYNCED, {}], ids=['unsynced', 'synced'])
 def test_the_mark_of_an_earlier_clean_stop_does_not_keep_a_crashed_log_from_being_recovered(cluster, settings):
     node = cluster.single(extra={**SMALL, 'offsets.topic.num.partitions': 1, 'transaction.state.log.num.partitions': 1, **settings})
     brokers = replicated.Brokers([node])
@@ -418,12 +436,14 @@ def test_the_mark_of_an_earlier_clean_stop_does_not_keep_a_crashed_log_from_bein
     mark = Path(node.data, '.kafka_cleanshutdown')
     earlier = mark.read_bytes()
     node.start()
+    if not settings:
+        wait_for_journal(node)
     size = len(replicated.log_bytes(node.data, 't'))
     transact(brokers, range(1, 4))
     assert values(brokers, 't') == [b'0', b'2']
     node.kill()
     mark.write_bytes(earlier)
-    if settings:  # only the journal has the records
+    if not settings:  # only the journal has the records
         node.reboot()
         os.truncate(Path(node.data, 't-0', f'{0:020}.log'), size)
     node.start()
