@@ -96,7 +96,9 @@ def test_every_path_that_a_release_prints_leads_somewhere(shipped, release):
     source = re.sub(r'(?m)(?:^| )// .*', '', found.stdout)
     named = set(re.findall(r'\bdocs/([\w/-]+\.md)#?([\w-]*)', source))
     assert named
-    assert [link for link in named | set(pages_without_folder(source)) if not is_in(shipped, *link)] == []
+    assert [link for link in named if not is_in(shipped, *link)] == []
+    places = [shipped, *shipped.iterdir()] if release in releases.since('0.7.0') else [shipped]  # since then, the manual has folders
+    assert [link for link in pages_without_folder(source) if not any(is_in(place, *link) for place in places)] == []
 
 
 def test_the_pages_that_the_source_names_exist():

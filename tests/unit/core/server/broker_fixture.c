@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <cmocka.h>
+#include "core/config/resolve.h"
 #include "core/base/bytes.h"
 #include "core/metadata/delta.h"
 #include "core/metadata/record_list.h"
@@ -83,6 +84,16 @@ static void add_config(struct record_list *l, const char *topic, const char *key
     c->value = slice_str(value);
 }
 
+// Tests tell the topics that sync from those that do not, so only a topic with its own flush.messages syncs.
+static void turn_syncing_off(struct record_list *l)
+{
+    struct kp_config_record *c = &record_list_add(l, METADATA_CONFIG, 0)->body.config;
+    c->resource_type = CONFIG_RESOURCE_BROKER;
+    c->resource_name = SLICE_LIT("");
+    c->name = SLICE_LIT("log.flush.interval.messages");
+    c->value = SLICE_LIT(FLUSH_NEVER);
+}
+
 static const struct image *make_image(const struct fixture *f, const struct image *from, uint8_t ids)
 {
     struct arena arena;
@@ -95,6 +106,7 @@ static const struct image *make_image(const struct fixture *f, const struct imag
     int32_t other = 2;
     add_broker(&list, &e1, 1);
     add_broker(&list, &e2, 2);
+    turn_syncing_off(&list);
     add_topic(&list, "t", (uint8_t)(ids + 1), 2, &mine);
     add_topic(&list, "flushed", (uint8_t)(ids + 2), 1, &mine);
     add_topic(&list, "elsewhere", (uint8_t)(ids + 3), 1, &other);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A follower fetches no faster than its disk writes. Neither catching up nor new files delay
 // acknowledgements.
+#include "core/config/resolve.h"
 #include "core/server/broker/fetch_session.h"
 #include "tests/unit/core/server/replicated_topics.h"
 #include "tests/unit/test_group.h"
@@ -11,8 +12,8 @@
 // Broker 11 leads them, and 12 follows.
 static void create_replicated_partitions(struct sim_node *s, const char *topic, int32_t count, bool synced)
 {
-    create_partitions_on(s, topic, count, broker_list_of((broker_id[]){11, 12}, 2),
-                         synced ? "flush.messages" : NULL, "1");
+    create_partitions_on(s, topic, count, broker_list_of((broker_id[]){11, 12}, 2), "flush.messages",
+                         synced ? "1" : FLUSH_NEVER);
 }
 
 static void create_replicated_topic(struct sim_node *s, const char *topic)

@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <cmocka.h>
+#include "core/config/resolve.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/create_topics_request.h"
 #include "core/protocol/gen/delete_records_request.h"
@@ -65,7 +66,8 @@ static struct sim_node *start_pair(struct nodes *n, const char *properties)
 static void only_delete_records_waits_for_the_checkpoint_of_a_follower(void **state)
 {
     struct nodes n;
-    struct sim_node *leader = start_pair(&n, "min.insync.replicas=2");
+    struct sim_node *leader =
+        start_pair(&n, "min.insync.replicas=2\nlog.flush.interval.messages=" FLUSH_NEVER);
     struct sim_node *follower = nodes_get(&n, leader->id == 11 ? 12 : 11);
     assert_int_equal(produce(&n, leader), KE_NONE);
     assert_int_equal(produce(&n, leader), KE_NONE);
