@@ -137,7 +137,7 @@ static void the_first_synced_write_waits_for_no_sync_of_its_files(void **state)
     nodes_init(&n, 1, 1, 2, false, "log.flush.interval.messages=1\nkraft.log.journal.bytes=65536");
     nodes_start_all(&n);
     assert_true(nodes_wait_running(&n, LONG_MS));
-    create_replicated_topic(nodes_get(&n, 11), "t");
+    create_replicated_partitions(nodes_get(&n, 11), "t", 1, true);
     world_run(n.world, 200);
     produce(nodes_get(&n, 11), "t", -1, 10);
     for (broker_id id = 11; id <= 12; id++) {
@@ -244,7 +244,7 @@ static void a_stop_does_not_wait_for_the_files_of_a_new_synced_topic(void **stat
     struct sim_node *follower = nodes_get(&n, 12);
     uint64_t before = files_created(follower);
     world_host_set_job_us(follower->host, 200000, 200000);
-    create_replicated_partitions(nodes_get(&n, 11), "t", partitions, false);
+    create_replicated_partitions(nodes_get(&n, 11), "t", partitions, true);
     world_run(n.world, 2000);
     assert_non_null(image_topic_named(follower->server->broker.image, SLICE_LIT("t")));
     assert_true(world_call(world_host_node(follower->host), stop_server, follower));
