@@ -52,7 +52,9 @@ def test_the_first_request_sees_the_copy(cluster, end):
         assert [value for _, value in committed.read(c, 'start')] == VALUES
     log = node.log_tail(1000)
     assert log.count('adopted a log that was copied in log=end-0 start_offset=0 end_offset=5 ') == 1, log
-    assert 'If it is a backup' in log and len(list(Path(node.data).glob('foreign-0.*-stray/*.log'))) == 1, log
+    strays = [path.read_bytes() for path in Path(node.data).glob('foreign-0.*-stray/*.log')]
+    copies = [data for data in strays if b'trimmed' not in data]  # after a crash, the journal's record of the replaced log is set aside too
+    assert 'If it is a backup' in log and copies == [Path(node.data, 'source-0', f'{0:020}.log').read_bytes()], log
 
 
 def test_a_backup_undoes_a_trim_of_several_partitions_after_a_kill(cluster, tmp_path):

@@ -74,7 +74,7 @@ def test_an_older_write_error_counts_only_if_it_may_have_hit_the_node(cluster, m
         if moment == after:
             fail_a_write(backing, disk)
 
-    node = cluster.add(1, extra={"log.dirs": disk / "data", "metadata.log.dir": f"{cluster.root}/metadata"})
+    node = cluster.add(1, extra={"log.dirs": disk / "data", "metadata.log.dir": f"{cluster.root}/metadata", **kraft.UNSYNCED})
     another_program_fails("nothing")
     node.format(cluster.cluster_id, "--standalone")
     another_program_fails("format")
