@@ -274,7 +274,7 @@ def test_a_trim_does_not_wait_for_a_follower_that_has_no_room_to_save_it(cluster
                        extra={**replicated.SETTINGS, 'log.dirs': f'{disk.path}/data', 'metadata.log.dir': f'{cluster.root}/metadata2'})
     full.format(cluster.cluster_id, '--no-initial-controllers')
     brokers = replicated.Brokers([leader, full.start()])
-    brokers.create_topic('trimmed', [[1, 2]], {'min.insync.replicas': 1})
+    brokers.create_topic('trimmed', [[1, 2]], {'min.insync.replicas': 1, **kraft.UNSYNCED_TOPIC})  # a journal would give up its room
     brokers.produce('trimmed', wire.batch([b'a', b'b', b'c']))
     ballast = disk.fill()
     os.link(f'{disk.path}/data/.kraft-reserve', f'{disk.path}/reserve')  # so giving it up frees nothing
