@@ -147,7 +147,7 @@ def test_an_undo_without_room_for_its_edge_leaves_the_entry_as_it_was(on_small_d
 def test_a_short_lived_topic_makes_room_before_an_older_mistake(on_small_disk):
     brokers, disk = on_small_disk
     for topic, age in ('valued', 7200), ('brief', 0):
-        brokers.create_topic(topic, [[1]])
+        brokers.create_topic(topic, [[1]], kraft.UNSYNCED_TOPIC)  # with a journal, this disk could not keep both
         brokers.produce(topic, wire.batch(time=int((time.time() - age) * 1000)))
         fill(brokers, 9, topic)
         admin(brokers, 'topics', 'delete', topic, '--yes')

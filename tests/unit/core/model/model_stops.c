@@ -5,7 +5,8 @@
 // go: in order, killed, with their machine, or in order but for one directory whose disk fails the last
 // write. Who stopped in order or was killed, in all directories and in the registration that the controller
 // knows, leads again as it was. Anybody else may have lost records: it leads only as one that recovers. At
-// last brokers start without a way to the controller, and stop again.
+// last brokers start without a way to the controller, and stop again. No topic syncs its writes, since
+// such a log can prove that it is whole after any stop.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,6 +15,7 @@
 #include <stdlib.h>
 #include <cmocka.h>
 
+#include "core/config/resolve.h"
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/gen/update_features_request.h"
 #include "core/protocol/gen/update_features_response.h"
@@ -204,7 +206,8 @@ static void life(void **state)
     struct trial *t = calloc(1, sizeof *t);
     assert_non_null(t);
     t->brokers = 1 + (unsigned)pick(BROKERS_MAX);
-    nodes_init_dirs(&t->n, 1 + pick(UINT32_MAX), 1, t->brokers, false, NULL, DIRS);
+    nodes_init_dirs(&t->n, 1 + pick(UINT32_MAX), 1, t->brokers, false,
+                    "log.flush.interval.messages=" FLUSH_NEVER, DIRS);
     nodes_start_all(&t->n);
     assert_true(nodes_wait_running(&t->n, 60000));
     keep_eligible_replicas(t);
