@@ -83,6 +83,16 @@ static struct slice get_line(const void *data, struct slice key)
     return slice_equal(line->key, key) ? line->value : SLICE_NULL;
 }
 
+// An unset key syncs each write. Only a count of 1 ranks above it, since that does not yield to a flush.ms.
+// Under any flush.ms, even 0, writes no longer wait for their sync.
+#define RANK_OF_NO_FLUSH_KEY (-2)
+static int64_t flush_rank(const struct topic_default *d, int64_t n)
+{
+    if (n == 1 && strcmp(d->topic_key, "flush.messages") == 0)
+        return RANK_OF_NO_FLUSH_KEY + 1;
+    return n > INT64_MAX - 3 ? INT64_MIN : RANK_OF_NO_FLUSH_KEY - 1 - (n > 0 ? n : 0);
+}
+
 int64_t default_line_rank(const struct topic_default *d, struct default_line line)
 {
     const struct config_chain chain = {.cluster = {get_line, &line}};
@@ -94,8 +104,8 @@ int64_t default_line_rank(const struct topic_default *d, struct default_line lin
         return 2 * !config_list_has(text, "compact") + !config_list_has(text, "delete");
     }
     int64_t n = config_resolve_long(&chain, CONFIG_KIND_TOPIC, d->topic_key);
-    if (d->order == ORDER_FLUSH) // an unset key syncs each write, but unlike 1 it yields to the other key
-        return slice_is_null(line.key) ? -2 : n <= 0 ? 0 : n == 1 ? -1 : -1 - n;
+    if (d->order == ORDER_FLUSH)
+        return slice_is_null(line.key) ? RANK_OF_NO_FLUSH_KEY : flush_rank(d, n);
     return n >= 0 ? n : INT64_MAX - (n == -2); // a local retention of -2 follows the total one
 }
 

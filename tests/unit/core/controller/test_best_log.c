@@ -362,7 +362,8 @@ static void an_eligible_replica_goes_before_an_equal_one_that_was_out_of_sync(vo
     assert_true(broker_list_has(PARTITION_LIST(partition(), elr), 3));
     struct partition_change change = {
         .c = cluster_op(k), .topic = image_topic(k->img, topic()), .p = partition()};
-    struct log_tally tally = {.b = &change, .survey = &(struct log_survey){0}, .last_leader = 2};
+    struct log_tally tally = {
+        .b = &change, .survey = &(struct log_survey){.answers_count = 0}, .last_leader = 2};
     struct log_answer out_of_sync = {.broker = 1, .end = 100}, eligible = {.broker = 3, .end = 100};
     assert_true(best_log__is_better(&tally, &eligible, &out_of_sync));
     assert_false(best_log__is_better(&tally, &out_of_sync, &eligible));

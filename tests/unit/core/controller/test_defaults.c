@@ -309,10 +309,21 @@ static int stop(void **state)
     return 0;
 }
 
+static void any_flush_time_syncs_less_than_an_unset_key(void **state)
+{
+    const struct topic_default *d = topic_defaults;
+    while (strcmp(d->topic_key, "flush.ms") != 0)
+        d++;
+    int64_t unset = default_line_rank(d, (struct default_line){SLICE_NULL, SLICE_NULL});
+    assert_true(default_line_rank(d, (struct default_line){slice_str(d->name), SLICE_LIT("0")}) < unset);
+    assert_true(default_line_rank(d, (struct default_line){slice_str(d->name), SLICE_LIT("1")}) < unset);
+}
+
 TEST_GROUP("defaults")
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, start, stop)
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(any_flush_time_syncs_less_than_an_unset_key),
         T(a_new_cluster_takes_what_a_file_states),
         T(new_brokers_change_nothing_even_when_the_old_ones_have_left),
         T(replaced_machines_change_nothing),
