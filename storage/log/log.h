@@ -340,6 +340,7 @@ int plog_truncate_to(struct partition_log *log, log_offset offset, struct errmsg
 void plog_announce_truncation(struct partition_log *log);
 // Announces it and waits for the checkpoints. `lock` is as in log_prepare.h, or NULL. Slow.
 int plog_prepare_truncation(struct partition_log *log, struct mutex *lock, struct errmsg *msg);
+void plog_withdraw_truncation(struct partition_log *log); // does nothing once the log is truncated
 // Empties the log and lets it begin at `offset`, which is its new log start as well. ERR_NOSPACE: it is empty
 // and begins there, but has no segment yet, so that a restart may not know where; try again. Slow.
 int plog_truncate_fully(struct partition_log *log, log_offset offset, struct errmsg *msg);

@@ -32,7 +32,17 @@ int plog_prepare_truncation(struct partition_log *log, struct mutex *lock, struc
         rc = log_dir__store_less(log, committed, msg);
         plog__reacquire(log, lock);
     }
-    return rc ? rc : log_synced__lower(log, lock, msg);
+    if (rc == 0 || rc == ERR_NOSPACE)
+        rc = log_synced__lower(log, lock, msg);
+    // A follower that waited for room would never learn the log start that makes room. Without the lower
+    // checkpoints, a power cut at the wrong moment only reports a loss that is none.
+    return rc == ERR_NOSPACE ? 0 : rc;
+}
+
+void plog_withdraw_truncation(struct partition_log *log)
+{
+    plog__end_announcement(log);
+    log_synced__note(log);
 }
 
 // The process may die in the middle of a truncation, and its checkpoints must not make a loss of that. A slot

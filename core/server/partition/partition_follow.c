@@ -283,6 +283,8 @@ enum follow_result partition_follow_blocking(struct partition *p, struct followe
     struct partition_cut cut = {.recheck = check_still_following, .data = &step};
     if (result == FOLLOW_READY)
         result = is_outdated(p, at, a) ? read_position(p, at) : carry_out(&step, &cut, why);
+    if (drops_divergent_end(a) && p->log != NULL) // the cut may have been put off
+        plog_withdraw_truncation(p->log);
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
     partition_cut_checkpoint(&cut);

@@ -515,6 +515,19 @@ static void announced_truncations_share_their_syncs_and_are_no_loss(void **unuse
     }
 }
 
+static void a_full_disk_holds_up_no_truncation(void **unused)
+{
+    begin_empty(1, 1);
+    append_to_all();
+    flush_all();
+    assert_int_equal(log_dir_checkpoint_now(s.dir, NULL), 0);
+    vfs_faulty_set_capacity(s.disk, 1);
+    assert_int_equal(plog_prepare_truncation(logs[0], NULL, NULL), 0);
+    assert_true(log_dir_is_full(s.dir));
+    vfs_faulty_set_capacity(s.disk, 0);
+    end();
+}
+
 static void a_log_that_leads_instead_of_truncating_still_notices_a_loss(void **unused)
 {
     begin_empty(1, 1);
@@ -544,6 +557,7 @@ TEST_GROUP("start")
         cmocka_unit_test(whole_batches_that_the_journal_lacks_are_kept),
         cmocka_unit_test(without_syncfs_each_log_is_synced_on_a_thread),
         cmocka_unit_test(announced_truncations_share_their_syncs_and_are_no_loss),
+        cmocka_unit_test(a_full_disk_holds_up_no_truncation),
         cmocka_unit_test(a_log_that_leads_instead_of_truncating_still_notices_a_loss),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
