@@ -274,12 +274,13 @@ static void end_turn(struct rebuild *s)
 // after the offer, the next attempt would replace the rebuilt log, their last copy, with one that lacks them.
 // So the live log is on the disk before the broker offers what it has built from it. Kept segments are
 // synced when they are kept.
-static void sync_live_log(const struct removal_work *w, struct uuid topic, partition_id index)
+static int sync_live_log(const struct removal_work *w, struct uuid topic, partition_id index)
 {
     struct partition *p = find_replica(w, topic, index);
-    if (p != NULL)
-        (void)replica_flush_to_end(p); // the offer holds without it
+    struct log_dir *dir = p != NULL && !replica_flush_to_end(p) ? partition_log_dir(p) : NULL;
     partition_unref(p);
+    // Unlike a flush, this needs no room for side files.
+    return dir != NULL && !log_dir_is_offline(dir) ? log_dir_sync_all(dir, NULL) : 0;
 }
 
 static struct task_next rebuild_log(struct removal_work *w, const struct image *image, const struct event *e,
@@ -299,10 +300,10 @@ static struct task_next rebuild_log(struct removal_work *w, const struct image *
         drop_rebuilt_log(s);
         return task_later(AGAIN_MS);
     }
+    if (err == 0 && s->offer.first < s->offer.reach)
+        err = sync_live_log(w, e->topic_id, index);
     s->has_offer = err == 0 && s->offer.first < s->offer.reach;
     s->offered = index;
-    if (s->has_offer)
-        sync_live_log(w, e->topic_id, index);
     if (err != 0) {
         log_warn(m->env->log, "log", "removed records could not be copied for an undo",
                  "log=" SLICE_FMT "-%d entry=%lld reason=%s", SLICE_ARG(e->subject), index, (long long)e->id,
