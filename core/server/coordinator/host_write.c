@@ -253,7 +253,8 @@ static int64_t linger_ms(const struct host *h)
 {
     struct shard *s = h->shard;
     bool is_synced = h->sync_position == h->written;
-    if (!is_synced || s->journal.position - h->written > s->unhurried || !list_is_empty(&s->actions))
+    if (!is_synced || s->unhurried == 0 || s->journal.position - h->written > s->unhurried ||
+        !list_is_empty(&s->actions))
         return 0;
     return LINGER_COMMITS * h->commit_ms < LINGER_MS_MAX ? LINGER_COMMITS * h->commit_ms : LINGER_MS_MAX;
 }
