@@ -177,7 +177,8 @@ def test_a_move_that_is_under_way_is_not_blocked_by_its_mixed_quorum(imitate, mo
     cluster = imitate([1, 2, 3], [1, 2, 3])
     cluster.moved, cluster.behind = moved, [uncounted]
     report = cluster.report()
-    assert report['ready'] and found(report, 'warning') == {'mixed-quorum': [f'node {uncounted}'], 'synced-writes': [f'node {node}' for node in (1, 2, 3) if node not in moved]}
+    on_kafka = [f'node {node}' for node in (1, 2, 3) if node not in moved]
+    assert report['ready'] and found(report, 'warning') == {'mixed-quorum': [f'node {uncounted}'], 'synced-writes': on_kafka}
     assert left in ' '.join(report['steps'])
     cluster.behind = [2, 3]
     assert found(cluster.report(), 'blocker') == {'voter-behind': [f'node {5 - uncounted}']}
