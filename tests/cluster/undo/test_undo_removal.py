@@ -114,6 +114,11 @@ def lower_retention(brokers):
     client.incremental_alter_configs([change])[change].result(30)
 
 
+def configs_for(mistake):
+    """Retention takes the active segment only when all of it is committed, which a synced log under load may never be."""
+    return kraft.UNSYNCED_TOPIC if mistake is lower_retention else None
+
+
 def mistake_is_undone(brokers, mistake, before=lambda: None, between=lambda: None):
     """The group has read a part of the records when the mistake removes more. It reads each record once all the same."""
     app = Application(brokers)
@@ -143,7 +148,7 @@ def mistake_is_undone(brokers, mistake, before=lambda: None, between=lambda: Non
 
 @pytest.mark.parametrize('mistake', [trim_all, lower_retention])
 def test_the_records_come_back_under_a_producer_and_a_group(cluster, mistake):
-    brokers = start(cluster, 3, 3)
+    brokers = start(cluster, 3, 3, configs=configs_for(mistake))
     new = mistake_is_undone(brokers, mistake)
     assert re.search(r'retention.ms +-1 +server.properties', admin(brokers, 'configs', 'describe', '--topic', TOPIC).stdout)
     brokers.wait_equal(new, ALL)
@@ -153,7 +158,7 @@ def test_the_records_come_back_under_a_producer_and_a_group(cluster, mistake):
 @pytest.mark.slow
 @pytest.mark.parametrize('mistake', [trim_all, lower_retention])
 def test_after_an_absence_a_restart_and_a_change_of_controller(cluster, mistake):
-    brokers = start(cluster, 3, 3, controllers=3)
+    brokers = start(cluster, 3, 3, controllers=3, configs=configs_for(mistake))
 
     def between():
         brokers[11].start()
