@@ -64,8 +64,9 @@ PAUSES = 'tests/sim/runner/sim_run --quiet --jobs 1 --pauses --first 28 --seeds 
 SLOW = 'tests/sim/runner/sim_run --quiet --jobs 1 --slow --seed {}'  # modulo 15, the seed is a scenario of plan_slow.c
 OLD_VOTERS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/old-voters-return.plan'
 WRONG_CLOCK = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault clock-wrong --seeds 20'
-TIERED = 'tests/sim/runner/sim_run --quiet --jobs 1 --tiered --faults-ms 15000 --fault power,wipe,store-error --seeds 30'
-SYNCED = 'tests/sim/runner/sim_run --quiet --jobs 1 --synced --faults-ms 12000 --seeds 40'
+TIERED = 'tests/sim/runner/sim_run --quiet --jobs 1 --unsynced --tiered --faults-ms 15000 --fault power,wipe,store-error --seeds 30'
+BLACKOUTS = 'tests/sim/runner/sim_run --quiet --jobs 1 --blackouts --faults-ms 12000 --seeds 40'
+SYNCS_LATER = BLACKOUTS + ' --unsynced'
 JOURNAL_TESTS = 'tests/unit/storage/test_storage journal'
 MIRROR = 'tests/sim/runner/sim_run --quiet --jobs 1 --mirror --faults-ms 8000 --fault none --seeds 10'
 MIRROR_IDS = 'tests/sim/runner/sim_run --quiet --jobs 1 --mirror --faults-ms 12000 --fault none --seeds 30'
@@ -393,16 +394,16 @@ BUGS = [
         LOG, 'log_invariant.c'),
 
     # The journal, and a cluster that syncs
-    Bug('journal-not-synced', 'storage/journal/journal_ring.c', 'if (rc == 0) rc = ops->sync(r->file); if (rc) return rc;', 'if (rc) return rc;', SYNCED),
+    Bug('journal-not-synced', 'storage/journal/journal_ring.c', 'if (rc == 0) rc = ops->sync(r->file); if (rc) return rc;', 'if (rc) return rc;', BLACKOUTS),
     Bug('journal-tail-freed-early', JOURNAL, 'tail = from != 0 && from < tail ? from : tail;', '', JOURNAL_TESTS),
-    Bug('journal-not-replayed', 'storage/journal/journal_replay.c', 'return r->log && r->missed_end == 0', 'return false', SYNCED),
-    Bug('journal-forgets-a-new-log', 'storage/journal/journal_replay.c', '|| !log->is_new', '|| true', SYNCED),
-    Bug('replay-not-synced', 'storage/journal/journal_replay.c', 'rc = sync_logs(d, msg);', 'rc = 0;', SYNCED),
+    Bug('journal-not-replayed', 'storage/journal/journal_replay.c', 'return r->log && r->missed_end == 0', 'return false', BLACKOUTS),
+    Bug('journal-forgets-a-new-log', 'storage/journal/journal_replay.c', '|| !log->is_new', '|| true', BLACKOUTS),
+    Bug('replay-not-synced', 'storage/journal/journal_replay.c', 'rc = sync_logs(d, msg);', 'rc = 0;', BLACKOUTS),
     Bug('journal-damage-not-reported', 'storage/journal/journal_scan.c', 'if (r->follows != c->next)', 'if (false)', JOURNAL_TESTS),
     Bug('follower-fetches-before-its-commit', 'core/server/partition/partition_follow.c', 'bool is_due = plog_flush_due(p->log) ||',
-        'bool is_due =', SYNCED),
+        'bool is_due =', BLACKOUTS),
     Bug('coordinator-answers-before-its-commit', 'core/server/coordinator/host_write.c', '.flush = h->sync_position > h->committed',
-        '.flush = false', SYNCED),
+        '.flush = false', BLACKOUTS),
     Bug('mirror-does-not-flush', 'core/server/partition/mirror/partition_mirror.c', 'bool is_due = p->log != NULL &&', 'bool is_due = false &&', MIRROR),
     Bug('standby-keeps-the-shared-producer-ids', 'core/controller/mirror/controller_mirror_commits.c',
         'controller__take_producer_range(c, m.source_cluster, records);', '', MIRROR),
@@ -432,13 +433,13 @@ BUGS = [
         'tests/unit/core/controller/test_controller move_plan'),
     Bug('move-fills-the-disk', 'core/server/replication/fetcher_partition.c', 'else if (is_move_without_room(e, a->records))', 'else if (false)',
         'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault reassign --seeds 40'),
-    Bug('new-setting-does-not-flush', 'core/server/partition/partition.c', 'if (is_due) partition_want_flush(p);', '', SYNCED),
+    Bug('new-setting-does-not-flush', 'core/server/partition/partition.c', 'if (is_due) partition_want_flush(p);', '', SYNCS_LATER),
     Bug('consumers-pass-the-leaders-disk', 'core/replica/partition_state.c', 's->log_end < s->unsynced_from ? s->log_end : s->unsynced_from',
         's->log_end', 'tests/unit/core/server/test_server follower_backlog'),
     Bug('first-fetch-waits', 'core/server/replication/fetcher_session.c', '!e->accepted &&', 'false &&',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/power-cut-before-the-first-fetch-ends.plan'),
-    Bug('follower-does-not-promise', 'core/server/partition/partition_follow.c', 'log_synced_follows(p->log);', '', SYNCED),
-    Bug('promise-keeps-no-replica-eligible', 'core/controller/predecessor.c', 'if (!has_valid_flag(x, w))', 'if (true)', SYNCED),
+    Bug('follower-does-not-promise', 'core/server/partition/partition_follow.c', 'log_synced_follows(p->log);', '', BLACKOUTS),
+    Bug('promise-keeps-no-replica-eligible', 'core/controller/predecessor.c', 'if (!has_valid_flag(x, w))', 'if (true)', BLACKOUTS),
     Bug('new-minimum-forgets-eligible-replicas', 'core/controller/elr.c', 'minimum > 1 || elr_ends_at_election(c->image)', 'minimum > 1', MIN_ISR),
     Bug('new-minimum-leaves-a-replica-eligible', 'core/controller/elr.c', 'p->isr_count < minimum', 'p->isr_count <= minimum', MIN_ISR),
     Bug('isr-shrinks-without-a-leader', 'core/controller/partition_change.c', 'if (count == b->isr_count + 1)', 'if (false)',

@@ -9,11 +9,11 @@ const struct excuse_row excuse_table[EXCUSES] = {
     [EXCUSE_ONLY_REPLICA_UNSYNCED] =
         {
             .name = "only-replica-unsynced",
-            .cause = "the machine of an only replica loses power, or its disk fails a write or a sync",
+            .cause = "with --unsynced, an only replica loses power, or its disk fails a write or a sync",
             .scope =
                 "unsynced records that were not uploaded, from the first offset that the disk then lacks",
             .ends = "with the next record that is written",
-            .row = "One replica",
+            .row = "[Syncing is turned off]",
             .is_loss = true,
         },
     [EXCUSE_ONLY_DISK_LOST] =
@@ -48,10 +48,10 @@ const struct excuse_row excuse_table[EXCUSES] = {
     [EXCUSE_REPLICAS_UNSYNCED] =
         {
             .name = "replicas-unsynced",
-            .cause = "a replica that has lost power is elected, because no whole one is left",
+            .cause = "with --unsynced, a replica that has lost power is elected, as no whole one is left",
             .scope = "unsynced records from the first offset that its disk lacks",
             .ends = "with that election",
-            .row = "All in-sync and eligible replicas lose power together",
+            .row = "[Syncing is turned off]",
             .is_loss = true,
         },
     [EXCUSE_LEADER_LACKS] =
@@ -476,7 +476,8 @@ const struct excuse_row excuse_table[EXCUSES] = {
     [EXCUSE_SECOND_LOG] =
         {
             .name = "second-log",
-            .cause = "after a power cut with syncs, one member of the ISR and ELR runs",
+            .cause =
+                "one member of the ISR and ELR runs, and it syncs and has had a power cut or a disk fault",
             .scope = "the clients of its partition, which has no leader",
             .ends = "after kraft.election.recovery.wait.ms",
             .row = "After a power cut with synced writes, only one",
@@ -532,7 +533,11 @@ static const char *const subject_names[SUBJECTS] = {"records", "transactions", "
 
 bool sim_excuse_is_allowed(const struct sim *s, enum excuse excuse)
 {
-    return excuse != EXCUSE_NONE && !(excuse_table[excuse].is_loss && s->plan->keeps_promises);
+    const struct plan *p = s->plan;
+    bool is_of_unsynced = excuse == EXCUSE_ONLY_REPLICA_UNSYNCED || excuse == EXCUSE_REPLICAS_UNSYNCED;
+    if (is_of_unsynced && plan_syncs_by_default(p) && plan_syncs_every_topic(p))
+        return false;
+    return excuse != EXCUSE_NONE && !(excuse_table[excuse].is_loss && p->keeps_promises);
 }
 
 bool sim_excused(struct sim *s, enum excuse excuse)

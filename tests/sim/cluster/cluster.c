@@ -121,7 +121,8 @@ void cluster_write_properties(struct sim_node *n)
     add_number(b, "leader.imbalance.check.interval.seconds", p->balance_s);
     add_number(b, "kraft.autopilot.interval.ms", p->autopilot_ms);
     add_number(b, "kraft.autopilot.dead.after.ms", p->dead_after_ms);
-    add_number(b, "log.flush.interval.messages", p->syncs && p->syncs_from_ms == 0);
+    if (!plan_syncs_by_default(p))
+        strbuf_add_str(b, "log.flush.interval.messages=9223372036854775807\n");
     if (plan_has_transactions(p))
         add_transactions(b, p);
     if (plan_has_group(p) || plan_has_transactions(p))

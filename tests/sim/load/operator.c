@@ -238,6 +238,9 @@ static void change_config(struct client *c, const char *topic, int32_t broker, u
     const struct config_choice *x = config_choice(topic == NULL, key);
     if (key == PLAN_KEY_FLUSH_MESSAGES)
         x = topic ? &topic_flushes : &broker_flushes;
+    // Any flush key would replace the default, and so end the topic's syncs.
+    if (x == &topic_choices[PLAN_KEY_FLUSH_MS] && plan_syncs_by_default(c->load->sim->plan))
+        x--;
     uint64_t value = client_between(c, (uint64_t)x->min, (uint64_t)x->max);
     op->admin.broker = broker;
     op->admin.remove = remove;

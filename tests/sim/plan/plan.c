@@ -84,7 +84,7 @@ void plan_topic_name(const struct plan *p, int64_t number, char out[PLAN_NAME_BY
 
 bool plan_syncs_every_topic(const struct plan *p)
 {
-    return p->keeps_promises && p->flushed_topics == p->topics && (p->syncs || !plan_is_replicated(p));
+    return p->flushed_topics == p->topics && (p->syncs || (p->keeps_promises && !plan_is_replicated(p)));
 }
 
 bool plan_topic_is_flushed(const struct plan *p, const char *name)

@@ -210,8 +210,8 @@ enum plan_damage_time { // but for the first, it is down for for_ms
     PLAN_DAMAGE_STOPPED,
     PLAN_DAMAGE_JOURNAL, // it has lost power, and the file is a journal
 };
-// Key numbers of PLAN_CONFIG_SET. Only plans that sync have the second, for a topic or for all brokers.
-enum { PLAN_KEY_MIN_ISR = 7, PLAN_KEY_FLUSH_MESSAGES = 8 };
+// Key numbers of PLAN_CONFIG_SET. Only plans with blackouts have the last, for a topic or for all brokers.
+enum { PLAN_KEY_FLUSH_MS = 6, PLAN_KEY_MIN_ISR = 7, PLAN_KEY_FLUSH_MESSAGES = 8 };
 const char *plan_kind_word(enum plan_kind k);
 const char *plan_kind_what(enum plan_kind k); // what its numbers mean
 int plan_kind_of(struct slice word);          // -1: none
@@ -277,8 +277,9 @@ struct plan {
     bool dynamic;              // quorum kind
     uint32_t topics;           // topic numbers 0 .. topics - 1 are used
     uint32_t flushed_topics;   // the first so many are created with flush.messages=1
-    bool syncs;                // they and the reserved topics get it from log.flush.interval.messages instead
-    uint32_t syncs_from_ms;    // an event has set that by then; 0: it is in the properties
+    bool syncs;                // they and the reserved topics get it from the cluster's default instead
+    uint32_t syncs_from_ms;    // that is off until an event has set it, by then; 0: it is Kraft's own
+    bool blackouts;            // the planner has added power cuts of all nodes (plan_blackouts.c)
     bool proves;               // nothing disturbs the brokers' promises, so no loss may be listed
     uint32_t name_bytes;       // length of their names, which differ in one digit; 0: t0, t1 and so on
     uint32_t name_digit;       // position of that digit
@@ -335,7 +336,7 @@ enum plan_feature {
     PLAN_AUTOPILOT, // its times are short enough for it to act
     PLAN_MIRRORED,  // two clusters and a mirror
     PLAN_MISTAKES,  // see the plan
-    PLAN_SYNCED,    // the cluster syncs by default, and has power cuts of all nodes
+    PLAN_BLACKOUTS, // all nodes lose power every few seconds
     PLAN_RECOVERS,  // the fault PLAN_RECOVER
     PLAN_COPIES,    // the fault PLAN_COPY
     PLAN_FEATURES_COUNT,
@@ -360,6 +361,7 @@ struct plan_filter {
     bool draws_features;          // each seed draws them instead (plan_features.h)
     bool pauses;                  // a scenario of plan_pauses.h; nothing else applies
     bool slow;                    // a scenario of plan_slow.c; only faults_ms applies
+    bool unsynced;                // syncing is turned off, at least at first; goes with all the others
     bool break_limits;            // PLAN_BREAK
 };
 void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f); // `f` may be NULL
@@ -381,6 +383,11 @@ void plan_place(const struct plan *p, uint64_t draw, partition_id partition, bro
 void plan_topic_name(const struct plan *p, int64_t number, char out[PLAN_NAME_BYTES]);
 bool plan_topic_is_flushed(const struct plan *p, const char *name);
 bool plan_syncs_every_topic(const struct plan *p); // then a power cut is within the promises
+// Whether the cluster has no flush key, and so syncs as Kraft does by default.
+static inline bool plan_syncs_by_default(const struct plan *p)
+{
+    return p->syncs && p->syncs_from_ms == 0;
+}
 bool plan_has_event(const struct plan *p, enum plan_kind kind);
 bool plan_has_group(const struct plan *p);
 bool plan_has_streams_group(const struct plan *p);

@@ -95,8 +95,8 @@ static int64_t signed_of(struct plan_random *r, uint64_t n)
 
 static bool may_lose_power(const struct plan_maker *m)
 {
-    return m->kinds[PLAN_POWER] || m->kinds[PLAN_CRASH_AT_CALL] || m->kinds[PLAN_RECOVER] || m->p->syncs ||
-           m->p->mirror;
+    return m->kinds[PLAN_POWER] || m->kinds[PLAN_CRASH_AT_CALL] || m->kinds[PLAN_RECOVER] ||
+           m->p->blackouts || m->p->mirror;
 }
 
 static void draw_numbers(struct plan_maker *m, struct plan_event *e)
@@ -304,8 +304,8 @@ static bool makes_sense(const struct plan *p, enum plan_kind k)
     if (p->proves && k != PLAN_RECORDS_DELETE && k != PLAN_CONFIG_SET && k != PLAN_CONFIG_DELETE &&
         k != PLAN_CRASH && k != PLAN_STOP && k != PLAN_LOG_DIR_MOVE && k != PLAN_LEADER_MOVE)
         return false;
-    if (p->syncs && (k == PLAN_WIPE || k == PLAN_RESTORE_OLD || k == PLAN_READ_ROT || k == PLAN_CLONE ||
-                     k == PLAN_UNREGISTER))
+    if (p->blackouts && (k == PLAN_WIPE || k == PLAN_RESTORE_OLD || k == PLAN_READ_ROT || k == PLAN_CLONE ||
+                         k == PLAN_UNREGISTER))
         return false;
     if (p->mistakes && (needs_repair(k) || k == PLAN_STOP)) // plan_mistakes.c adds its own
         return false;
@@ -371,7 +371,7 @@ static void draw_subset(struct plan_maker *m, const struct plan_filter *f)
     uint32_t operations = shares[plan_between(&m->random, 0, 3)];
     if (m->p->mistakes) // among many faults, some problem is always listed
         share = shares[0];
-    if (m->p->syncs) // the cluster must be up now and then, to have something to lose
+    if (m->p->blackouts) // the cluster must be up now and then, to have something to lose
         share = shares[m->p->seed % 2];
     bool operator_named = false;
     for (int k = 0; k < PLAN_KINDS_COUNT; k++)
@@ -456,8 +456,8 @@ void plan_make_events(struct plan *p, const struct plan_filter *f)
     else
         plan_make_combined(&m);
     m.random = plan_random_make(p->seed, "synced");
-    if (p->syncs)
-        plan_make_synced(&m);
+    if (p->blackouts)
+        plan_make_blackouts(&m, f);
     if (plan_has_transactions(p))
         move_transactional_topic(&m);
     plan_put_in_order(p);

@@ -9,7 +9,7 @@
 
 static const char *const words[PLAN_FEATURES_COUNT] = {
     [PLAN_TIERED] = "tiered",    [PLAN_SHARE] = "share",       [PLAN_AUTOPILOT] = "autopilot",
-    [PLAN_MIRRORED] = "mirror",  [PLAN_MISTAKES] = "mistakes", [PLAN_SYNCED] = "synced",
+    [PLAN_MIRRORED] = "mirror",  [PLAN_MISTAKES] = "mistakes", [PLAN_BLACKOUTS] = "blackouts",
     [PLAN_RECOVERS] = "recover", [PLAN_COPIES] = "copy"};
 
 const char *plan_feature_word(enum plan_feature feature)
@@ -33,7 +33,7 @@ plan_features plan_features_of(const struct plan *p)
                                            [PLAN_AUTOPILOT] = p->autopilot_ms > 0,
                                            [PLAN_MIRRORED] = p->mirror,
                                            [PLAN_MISTAKES] = p->mistakes,
-                                           [PLAN_SYNCED] = p->syncs,
+                                           [PLAN_BLACKOUTS] = p->blackouts,
                                            [PLAN_RECOVERS] = plan_has_event(p, PLAN_RECOVER),
                                            [PLAN_COPIES] = plan_has_event(p, PLAN_COPY)};
     plan_features set = 0;

@@ -267,13 +267,13 @@ static void draw_mirror(struct plan *p, struct plan_random *r, bool has_voters_a
         draw_paced_client(p, r, PLAN_TXN_PRODUCER, 0, 20);
 }
 
-// Most plans have every kind of client. The topics that are not flushed change their flush.messages.
-static void draw_syncing(struct plan *p, struct plan_random *r, const struct plan_filter *f)
+// Most plans have every kind of client.
+static void draw_blackouts(struct plan *p, struct plan_random *r, const struct plan_filter *f)
 {
-    p->syncs = true;
+    p->blackouts = p->syncs = true;
     p->proves = p->seed % 4 == 0 && !p->mistakes && !wants(f, PLAN_RECOVERS) && !wants(f, PLAN_COPIES);
     p->flushed_topics = p->flushed_topics > 0 ? p->flushed_topics : 1;
-    bool is_own_mode = !f->draws_features && f->features == plan_feature_bit(PLAN_SYNCED);
+    bool is_own_mode = !f->draws_features && f->features == plan_feature_bit(PLAN_BLACKOUTS);
     if (is_own_mode && plan_chance(r, 40)) {
         if (plan_chance(r, 50))
             draw_tiering(p, r);
@@ -398,8 +398,8 @@ static void make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     if (wants(f, PLAN_MIRRORED))
         draw_mirror(p, &r, has_voters_apart);
     r = plan_random_make(seed, "syncing");
-    if (wants(f, PLAN_SYNCED))
-        draw_syncing(p, &r, f);
+    if (wants(f, PLAN_BLACKOUTS))
+        draw_blackouts(p, &r, f);
     r = plan_random_make(seed, "epochs");
     draw_epochs(p, &r);
     r = plan_random_make(seed, "producer habits");
@@ -456,6 +456,10 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     if (own.draws_features)
         own.features = plan_draw_features(seed);
     make(p, seed, &own);
+    if (!own.unsynced) {
+        p->syncs = true;
+        p->flushed_topics = p->topics;
+    }
     draw_zones(p);
     draw_zone_size(p);
 }

@@ -28,12 +28,12 @@ int plan_maker_broker(struct plan_maker *m);                           // any br
 // would remove every recovery and restore from the plan.
 static inline bool plan_keeps_its_disks(const struct plan *p)
 {
-    return p->syncs || plan_has_event(p, PLAN_RECOVER) || plan_has_event(p, PLAN_COPY);
+    return p->blackouts || plan_has_event(p, PLAN_RECOVER) || plan_has_event(p, PLAN_COPY);
 }
 // Faults that come together on purpose (plan_combined.c).
 void plan_make_combined(struct plan_maker *m);
-// Power cuts of a whole cluster that syncs (plan_synced.c).
-void plan_make_synced(struct plan_maker *m);
+// Power cuts of a whole cluster that syncs (plan_blackouts.c).
+void plan_make_blackouts(struct plan_maker *m, const struct plan_filter *f);
 // What an operator gets wrong (plan_mistakes.c).
 void plan_make_mistakes(struct plan_maker *m);
 

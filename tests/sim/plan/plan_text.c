@@ -45,6 +45,7 @@ static const struct setting settings[] = {
     NUMBER("flushed-topics", flushed_topics, 0, PLAN_TOPICS_MAX),
     FLAG("syncs", syncs),
     NUMBER("syncs-from-ms", syncs_from_ms, 0, 600000),
+    FLAG("blackouts", blackouts),
     FLAG("proves", proves),
     NUMBER("name-bytes", name_bytes, 0, PLAN_NAME_BYTES - 1),
     NUMBER("name-digit", name_digit, 0, PLAN_NAME_BYTES - 2),

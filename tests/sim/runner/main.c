@@ -28,13 +28,14 @@ static const char usage[] =
     "  --autopilot       replicated topics, and times so short that the autopilot acts\n"
     "  --mirror          two clusters, a mirror, promotions and failbacks (not with --share)\n"
     "  --mistakes        an operator who errs and follows only health (not with --mirror)\n"
-    "  --synced          syncs by default, and power cuts of all nodes (not with the last two)\n"
+    "  --blackouts       power cuts of all nodes, every few seconds\n"
     "  --break           faults beyond what a cluster must survive: loss must be reported, never silent\n"
     "                    (with no other mode)\n"
     "  --pauses          the pauses that docs/prepare/failover.md promises, a scenario for each seed\n"
     "                    (with no other mode, --fault or --faults-ms)\n"
     "  --slow            a node stays slow or faulty, and writes must stay quick (with no other mode or\n"
     "                    --fault)\n"
+    "  --unsynced        syncing is turned off, so a power cut may lose records (with any mode, or none)\n"
     "  --faults-ms N     length of the part with faults\n"
     "  --trace           one line for each event on stdout\n"
     "  --plan FILE       run this plan\n"
@@ -131,6 +132,10 @@ static void print_kinds(void)
 static bool read_mode(struct options *o, const char *name)
 {
     struct plan_filter *f = &o->filter;
+    if (strcmp(name, "--unsynced") == 0) { // it leaves the features to the other options
+        f->unsynced = true;
+        return true;
+    }
     enum plan_feature feature = 0;
     while (feature < PLAN_RECOVERS &&
            (strncmp(name, "--", 2) != 0 || strcmp(name + 2, plan_feature_word(feature)) != 0))
@@ -228,7 +233,7 @@ static void read_option(struct options *o, const char *name, const char *value)
 }
 
 // ---- options that would be dropped
-#define FEATURES "--share --tiered --autopilot --mirror --mistakes --synced "
+#define FEATURES "--share --tiered --autopilot --mirror --mistakes --blackouts "
 #define MODES FEATURES "--plain --replicated --break --pauses --slow "
 #define SEEDS "--seed --seeds --first --minutes "
 
@@ -240,8 +245,8 @@ static const struct {
     {"--break", MODES},
     {"--slow", MODES "--fault "},
     {"--pauses", MODES "--fault --faults-ms "},
-    {"--plan", MODES SEEDS "--fault --faults-ms --corpus "},
-    {"--corpus", MODES SEEDS "--fault --faults-ms "},
+    {"--plan", MODES SEEDS "--unsynced --fault --faults-ms --corpus "},
+    {"--corpus", MODES SEEDS "--unsynced --fault --faults-ms "},
     {"--seed", SEEDS},
     {"--minutes", "--seeds "},
     {"--write-plan", "--seeds --minutes --corpus --trace --json "},

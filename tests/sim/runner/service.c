@@ -106,7 +106,10 @@ static mono_us replicas_since(struct run *r, const struct ledger_partition *p,
 static bool awaits_second_log(struct run *r, const struct ledger_partition *p)
 {
     uint64_t sound = (p->replicas.isr | p->replicas.elr) >> 1 & ~r->service.faulty;
-    return r->sim.plan->syncs && p->replicas.leader < 0 && __builtin_popcountll(sound) == 1 &&
+    if (!r->sim.plan->syncs || p->replicas.leader >= 0 || __builtin_popcountll(sound) != 1)
+        return false;
+    const struct sim_node *n = sim_broker(&r->sim, __builtin_ctzll(sound) + 1);
+    return n && (n->unpowered_until_ms > 0 || n->harmed_until_ms > 0) &&
            world_now(r->sim.world) < later(p->able_us, p->replicas.leaderless_at) + RECOVERY_WAIT_US;
 }
 

@@ -7,8 +7,8 @@
 static const char *const without_excuse[] = {
     "Data in `/tmp`",
     "Records that are produced with old timestamps",
-    "All replicas lose power, and one stays away", // its cause is that of replicas-unsynced
-    "A slow broker is [demoted]",                  // no plan loses the disks of both other replicas
+    "Syncing is turned off, all replicas lose", // its cause is that of replicas-unsynced
+    "A slow broker is [demoted]",               // no plan loses the disks of both other replicas
     "After a crash, every copy has a bad block",
     "A [clock is ahead]",
     "An idempotent producer retries",
@@ -93,11 +93,24 @@ static void the_totals_tell_what_was_checked_and_what_was_excused(void **state)
                               "excused:\n  acks-1                 runs: 1, records: 1\n");
 }
 
+static void a_power_cut_excuses_records_only_where_syncing_was_turned_off(void **state)
+{
+    static const enum excuse of_power_cuts[] = {EXCUSE_ONLY_REPLICA_UNSYNCED, EXCUSE_REPLICAS_UNSYNCED};
+    struct sim ordinary = {.plan = &(struct plan){.syncs = true, .topics = 2, .flushed_topics = 2}};
+    struct sim unsynced = {.plan = &(struct plan){.topics = 2, .flushed_topics = 1}};
+    for (size_t i = 0; i < sizeof of_power_cuts / sizeof *of_power_cuts; i++) {
+        assert_false(sim_excused(&ordinary, of_power_cuts[i]));
+        assert_true(sim_excused(&unsynced, of_power_cuts[i]));
+    }
+    assert_true(sim_excused(&ordinary, EXCUSE_ONLY_DISK_LOST));
+}
+
 TEST_GROUP("excuses")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_excuse_is_described_under_a_name_of_its_own),
         cmocka_unit_test(each_excuse_has_its_row_and_each_row_is_accounted_for),
+        cmocka_unit_test(a_power_cut_excuses_records_only_where_syncing_was_turned_off),
         cmocka_unit_test(the_totals_tell_what_was_checked_and_what_was_excused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -331,6 +331,38 @@ static void seeds_draw_their_features_independently(void **state)
             assert_in_range(met[a][b], a == b ? 150 : 50, a == b ? 250 : 110); // 40 % and 16 %
 }
 
+static bool sets_flush_messages(const struct plan *p)
+{
+    for (const struct plan_event *e = p->events; e < p->events + p->events_count; e++)
+        if (e->kind == PLAN_CONFIG_SET && e->b == PLAN_KEY_FLUSH_MESSAGES)
+            return true;
+    return false;
+}
+
+static void every_mode_syncs_by_default_unless_it_is_unsynced(void **state)
+{
+    struct plan_filter modes[] = {{0},
+                                  {.draws_features = true},
+                                  {.replicated = true},
+                                  {.break_limits = true},
+                                  {.pauses = true},
+                                  {.slow = true}};
+    for (uint64_t seed = 1; seed <= 600; seed++) {
+        struct plan_filter f = modes[seed / 100 % (sizeof modes / sizeof *modes)];
+        struct plan p;
+        plan_make(&p, seed, &f);
+        assert_true(plan_syncs_by_default(&p));
+        assert_true(plan_syncs_every_topic(&p));
+        assert_false(sets_flush_messages(&p));
+        plan_free(&p);
+        f.unsynced = true;
+        plan_make(&p, seed, &f);
+        assert_int_equal(p.syncs, p.blackouts);
+        assert_int_equal(plan_syncs_by_default(&p), p.blackouts && p.mirror);
+        plan_free(&p);
+    }
+}
+
 static void a_named_fault_that_no_plan_would_have_is_found(void **state)
 {
     struct plan_filter f = {.only = true, .kinds = {[PLAN_CRASH] = true, [PLAN_STORE_ERROR] = true}};
@@ -357,6 +389,7 @@ TEST_GROUP("plan")
         cmocka_unit_test(consecutive_seeds_test_every_promise_with_plans_that_read_back),
         cmocka_unit_test(a_source_loses_power_or_its_newest_disks_at_a_forced_promotion),
         cmocka_unit_test(seeds_draw_their_features_independently),
+        cmocka_unit_test(every_mode_syncs_by_default_unless_it_is_unsynced),
         cmocka_unit_test(a_named_fault_that_no_plan_would_have_is_found),
         cmocka_unit_test(comments_and_order_do_not_matter),
     };

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The events of a cluster that syncs by default: the power of all nodes fails again and again.
+// The events of blackouts: the power of all nodes of a cluster that syncs fails again and again.
 //
 // Faults that take a whole disk are left out, because they would excuse losses.
 #include "tests/sim/plan/plan_priv.h"
@@ -46,13 +46,17 @@ static void cut_all(struct plan_maker *m, uint64_t at, int away)
 }
 
 // With min.insync.replicas=1, a leader that is alone serves what it has not synced yet.
-static void change_flushes(struct plan_maker *m)
+static void keep_min_isr(struct plan *p)
 {
-    const struct plan *p = m->p;
     for (struct plan_event *e = p->events; e < p->events + p->events_count; e++)
         if ((e->kind == PLAN_CONFIG_SET || e->kind == PLAN_CONFIG_DELETE) && e->a >= 0 &&
             e->b == PLAN_KEY_MIN_ISR)
             e->b--;
+}
+
+static void change_flushes(struct plan_maker *m)
+{
+    const struct plan *p = m->p;
     for (uint32_t topic = p->flushed_topics; topic < p->topics; topic++)
         for (uint64_t at = between(m, 1500, 3000); at < p->faults_ms; at += between(m, 500, 8000))
             add(m, (struct plan_event){.at_ms = at,
@@ -77,7 +81,7 @@ static void sync_later(struct plan_maker *m)
                    .at_ms = at, .kind = PLAN_CONFIG_SET, .node = -1, .a = -1, .b = PLAN_KEY_FLUSH_MESSAGES});
 }
 
-void plan_make_synced(struct plan_maker *m)
+void plan_make_blackouts(struct plan_maker *m, const struct plan_filter *f)
 {
     int away = m->p->proves && plan_is_replicated(m->p) ? plan_maker_broker(m) : -1;
     uint64_t away_ms = between(m, 0, m->p->faults_ms);
@@ -86,8 +90,11 @@ void plan_make_synced(struct plan_maker *m)
         cut_all(m, at, next > away_ms ? away : -1);
         at = next;
     }
+    keep_min_isr(m->p);
+    if (!f->unsynced)
+        return;
     change_flushes(m);
-    if (plan_chance(&m->random, 30) && !m->p->mirror) { // the peace would have to last on both sites
+    if (!m->p->mirror) { // the peace would have to last on both sites
         m->p->syncs_from_ms = 2 * SET_AT_MS;
         sync_later(m);
     }
