@@ -28,17 +28,17 @@ static int sync_slowly(long call, int fd)
     return result;
 }
 
-int fsync(int fd)
+__attribute__((visibility("default"))) int fsync(int fd)
 {
     return sync_slowly(SYS_fsync, fd);
 }
 
-int fdatasync(int fd)
+__attribute__((visibility("default"))) int fdatasync(int fd)
 {
     return sync_slowly(SYS_fdatasync, fd);
 }
 
-int syncfs(int fd)
+__attribute__((visibility("default"))) int syncfs(int fd)
 {
     return sync_slowly(SYS_syncfs, fd);
 }
