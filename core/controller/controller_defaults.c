@@ -61,7 +61,8 @@ static void collect_votes(struct poll *p, broker_id except)
     }
 }
 
-// The line that keeps most. Files that say nothing count only if they are the majority.
+// The line that keeps most. Files that say nothing count only if they are the majority. But a file without a
+// flush key asks for syncs, and no other file may take them from it.
 static struct default_line choose(const struct poll *p)
 {
     int32_t silent = 0;
@@ -69,7 +70,7 @@ static struct default_line choose(const struct poll *p)
         silent += !is_stated(p->votes[i].file);
     const struct vote *best = NULL;
     for (const struct vote *v = p->votes; v < p->votes + p->count; v++) {
-        if (!is_stated(v->file) && 2 * silent <= p->count)
+        if (!is_stated(v->file) && 2 * silent <= p->count && p->d->order != ORDER_FLUSH)
             continue;
         if (!best || (!default_line_equal(v->file, best->file) &&
                       default_line_rank(p->d, v->file) > default_line_rank(p->d, best->file)))

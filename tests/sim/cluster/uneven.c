@@ -34,8 +34,9 @@ void sim_uneven_file(const struct sim_node *n, struct config_values *values)
     char text[200] = "log.retention.hours=168\nlog.retention.bytes=-1\nmessage.max.bytes=1048588\n";
     if (!keeps_its_file(n->id) && has_steady_broker(n->sim->cluster))
         (void)snprintf(text, sizeof text,
-                       "log.retention.ms=%d\nlog.retention.bytes=%d\nmessage.max.bytes=%d\n", n->id, n->id,
-                       100 + n->id);
+                       "log.retention.ms=%d\nlog.retention.bytes=%d\nmessage.max.bytes=%d\n%s", n->id, n->id,
+                       100 + n->id,
+                       plan_syncs_by_default(n->sim->plan) ? "log.flush.interval.messages=1000000\n" : "");
     int err = config_values_add_file(values, slice_str(text), NULL);
     MUST(err == 0);
 }

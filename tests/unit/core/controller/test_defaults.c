@@ -264,6 +264,13 @@ static void a_never_that_has_left_the_files_under_0_7_ends_with_the_upgrade(void
         assert_string_equal(flush_count_on(k, id), "unset");
 }
 
+static void a_new_cluster_syncs_unless_every_file_says_otherwise(void **state)
+{
+    struct cluster *k = pair(state, NEVER, STOCK, SAME_DISK);
+    assert_string_equal(flush_count_on(k, 1), "unset");
+    assert_string_equal(flush_count_on(k, 2), "unset");
+}
+
 static void a_new_brokers_never_does_not_end_the_syncs(void **state)
 {
     struct cluster *k = pair(state, STOCK, STOCK, SAME_DISK);
@@ -340,6 +347,7 @@ TEST_GROUP("defaults")
         T(a_never_that_0_7_has_not_stored_holds_and_becomes_the_default),
         T(an_upgrade_keeps_the_never_of_one_file_and_no_move_syncs_less),
         T(a_never_that_has_left_the_files_under_0_7_ends_with_the_upgrade),
+        T(a_new_cluster_syncs_unless_every_file_says_otherwise),
         T(a_new_brokers_never_does_not_end_the_syncs),
         T(a_stated_count_of_1_is_stored_until_it_has_left_every_file),
         T(each_default_is_named_by_its_strongest_key_and_has_a_built_in_value),
