@@ -192,7 +192,7 @@ static uint64_t bytes_to_add(const struct partition_log *log, unsigned first, lo
 
 // A roll may come between two syncs. Each segment then gets an entry, or the write would wait for a flush of
 // all that the closed segment has collected since the journal was last freed.
-static enum journal_step add_log(struct partition_log *log)
+static enum journal_step add_log(struct partition_log *log, uint64_t bytes_max)
 {
     if (plog__active(log) == NULL || log_dir_is_offline(log->dir))
         return JOURNAL_BYPASS;
@@ -202,7 +202,7 @@ static enum journal_step add_log(struct partition_log *log)
         return JOURNAL_ADDED;
     unsigned i = plog__segment_index(log, from);
     uint64_t bytes = bytes_to_add(log, i, from);
-    if (!may_sync(log) || bytes > JOURNAL_SYNC_BYTES_MAX)
+    if (!may_sync(log) || bytes > bytes_max || bytes > JOURNAL_SYNC_BYTES_MAX)
         return JOURNAL_BYPASS;
     enum journal_state state = log_journal_state(log->dir);
     if (state != JOURNAL_OPEN)
@@ -220,9 +220,9 @@ static enum journal_step add_log(struct partition_log *log)
     return step;
 }
 
-enum journal_step log_journal_add(struct partition_log *log)
+enum journal_step log_journal_add(struct partition_log *log, uint64_t bytes_max)
 {
-    enum journal_step step = add_log(log);
+    enum journal_step step = add_log(log, bytes_max);
     if (log->loaded && (step == JOURNAL_ADDED || step == JOURNAL_BYPASS))
         log_journal__drop_kept(log);
     return step;

@@ -17,7 +17,7 @@
 #include "storage/log/log.h"
 #include "storage/dir/log_synced.h"
 
-#define JOURNAL_SYNC_BYTES_MAX (256U << 10) // of one log: writing more twice costs more than a sync
+#define JOURNAL_SYNC_BYTES_MAX (256U << 10) // of one log, even on the slowest disk (journal_pace.h)
 
 enum journal_step {
     JOURNAL_ADDED,       // all of the log is durable after log_journal_write
@@ -25,8 +25,9 @@ enum journal_step {
     JOURNAL_MISSING,     // the log could be added if there were a journal
     JOURNAL_BYPASS,      // the log must be flushed: it has too much, or the journal is full
 };
-// Copies what the log has appended since its last sync into the next write. Owner's lock.
-enum journal_step log_journal_add(struct partition_log *log);
+// Copies what the log has appended since its last sync into the next write, unless that is more than
+// `bytes_max`. Owner's lock.
+enum journal_step log_journal_add(struct partition_log *log, uint64_t bytes_max);
 // Writes and syncs what was added. ERR_NOTFOUND: nothing was. Any other error takes the directory offline.
 // Slow.
 int log_journal_write(struct log_dir *d, struct errmsg *msg);

@@ -81,9 +81,9 @@ static enum journal_step add(const struct group_sync *g, struct partition *p)
     p->flushes_served = atomic_load(&p->flushes_asked);
     mutex_lock(&p->lock);
     bool is_here = p->log != NULL && plog_dir(p->log) == g->dir; // it may have moved while it was queued
-    enum journal_step step = is_here && is_synced(p->rules->log) ? log_journal_add(p->log) : JOURNAL_BYPASS;
-    if (step == JOURNAL_ADDED) // freeing the journal writes it, at a pace that suits the group syncs
-        p->behind.unwritten = 0;
+    enum journal_step step = is_here && is_synced(p->rules->log)
+                                 ? log_journal_add(p->log, journal_pace_log_bytes_max(&g->pace))
+                                 : JOURNAL_BYPASS;
     mutex_unlock(&p->lock);
     return step;
 }

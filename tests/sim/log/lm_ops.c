@@ -375,10 +375,10 @@ static int free_journal(struct lm_life *f, struct errmsg *msg)
 static int commit(struct lm_life *f, int k, struct errmsg *msg)
 {
     struct lm_book *b = &f->books[k];
-    enum journal_step step = log_journal_add(f->logs[k]);
+    enum journal_step step = log_journal_add(f->logs[k], JOURNAL_SYNC_BYTES_MAX);
     if (step == JOURNAL_MISSING &&
         log_journal_create(f->dir, JOURNAL_BYTES_MIN, lm_random(f->run, UINT64_MAX), msg) == 0)
-        step = log_journal_add(f->logs[k]);
+        step = log_journal_add(f->logs[k], JOURNAL_SYNC_BYTES_MAX);
     if (step != JOURNAL_ADDED)
         return flush(f, k, msg);
     lm_note(f->run, "%d commit, end %lld durable %lld", k, (long long)b->end, (long long)b->durable);

@@ -50,7 +50,8 @@ static int append_synced_to(struct partition_log *log, leader_epoch epoch, int v
     if (rc == 0)
         rc = log_journal_create(s.dir, JOURNAL_BYTES_MIN, 42, NULL);
     if (rc == 0)
-        rc = log_journal_add(log) == JOURNAL_ADDED ? log_journal_write(s.dir, NULL) : ERR_AGAIN;
+        rc = log_journal_add(log, JOURNAL_SYNC_BYTES_MAX) == JOURNAL_ADDED ? log_journal_write(s.dir, NULL)
+                                                                           : ERR_AGAIN;
     log_journal_settle(log);
     assert_int_equal(plog_durable_offset(log) == plog_end_offset(log) && rc == 0, rc == 0);
     return rc;
@@ -361,8 +362,8 @@ static void one_sync_makes_many_logs_durable(void **unused)
     struct partition_log *u = store_create(&s, "u");
     assert_int_equal(append(t, 1, 10) | append(u, 1, 10), 0);
     uint64_t syncs = vfs_faulty_calls(s.disk, VFS_CALL_SYNC);
-    assert_int_equal(log_journal_add(t), JOURNAL_ADDED);
-    assert_int_equal(log_journal_add(u), JOURNAL_ADDED);
+    assert_int_equal(log_journal_add(t, JOURNAL_SYNC_BYTES_MAX), JOURNAL_ADDED);
+    assert_int_equal(log_journal_add(u, JOURNAL_SYNC_BYTES_MAX), JOURNAL_ADDED);
     log_journal_settle(u);
     assert_int_equal(plog_durable_offset(u), 0);
     assert_int_equal(log_journal_write(s.dir, NULL), 0);
@@ -578,7 +579,7 @@ static void a_log_with_an_unsynced_cut_bypasses_it(void **unused)
     assert_int_equal(plog_flush_all(t, NULL), 0);
     assert_int_equal(plog_truncate_to(t, 4, NULL), 0);
     assert_int_equal(append(t, 2, 100), 0);
-    assert_int_equal(log_journal_add(t), JOURNAL_BYPASS);
+    assert_int_equal(log_journal_add(t, JOURNAL_SYNC_BYTES_MAX), JOURNAL_BYPASS);
     assert_int_equal(plog_flush_all(t, NULL), 0);
     assert_int_equal(append_synced_to(t, 2, 100), 0);
 }

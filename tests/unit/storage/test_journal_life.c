@@ -44,7 +44,7 @@ static int end(void **unused)
 
 static enum journal_step sync_through_journal(void)
 {
-    enum journal_step step = log_journal_add(t);
+    enum journal_step step = log_journal_add(t, JOURNAL_SYNC_BYTES_MAX);
     if (step == JOURNAL_ADDED && log_journal_write(s.dir, NULL) != 0)
         return JOURNAL_BYPASS;
     log_journal_settle(t);
@@ -219,6 +219,20 @@ static void it_pauses_on_a_cloud_volume_but_not_on_a_slow_disk(void **unused)
     assert_in_range(syncs_in_a_second(50, 200), 400, 750);
 }
 
+static void a_quick_disk_syncs_a_larger_write_in_its_own_log(void **unused)
+{
+    struct journal_pace quick = {0}, slow = {0};
+    for (mono_us i = 0; i < 100; i++) {
+        journal_pace_synced(&quick, 0, i == 0 ? 100 : 5000); // the others had to queue
+        journal_pace_synced(&slow, 0, 4000);
+    }
+    assert_int_equal(journal_pace_log_bytes_max(&quick), 32 << 10);
+    assert_true(journal_pace_log_bytes_max(&slow) >= JOURNAL_SYNC_BYTES_MAX);
+    store_fill(&s, t, 1, 1);
+    assert_int_equal(log_journal_add(t, plog_size(t) - 1), JOURNAL_BYPASS);
+    assert_int_equal(log_journal_add(t, plog_size(t)), JOURNAL_ADDED);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
 
 TEST_GROUP("journal_life")
@@ -230,6 +244,7 @@ TEST_GROUP("journal_life")
         TEST(it_is_drained_on_a_disk_without_room_for_a_flush),
         TEST(one_of_another_size_takes_its_place),
         cmocka_unit_test(a_crash_during_its_replacement_is_no_damage_and_undoes_no_truncation),
+        TEST(a_quick_disk_syncs_a_larger_write_in_its_own_log),
         TEST(its_creation_writes_only_the_header),
         cmocka_unit_test(batches_on_both_sides_of_a_roll_take_one_sync),
         cmocka_unit_test(it_pauses_on_a_cloud_volume_but_not_on_a_slow_disk),

@@ -71,7 +71,7 @@ static void sync_through_journal(void)
 {
     create_journal();
     for (unsigned i = 0; i < count; i++)
-        assert_int_equal(log_journal_add(logs[i]), JOURNAL_ADDED);
+        assert_int_equal(log_journal_add(logs[i], JOURNAL_SYNC_BYTES_MAX), JOURNAL_ADDED);
     assert_int_equal(log_journal_write(s.dir, NULL), 0);
     for (unsigned i = 0; i < count; i++)
         log_journal_settle(logs[i]);
