@@ -4,7 +4,7 @@
 // All partitions of a response wait until the whole of it has arrived. Smaller responses would not help: one
 // batch may take a second on a narrow link, and a distant link needs large ones.
 // 1. A large response came late. The leader may just have waited for records, so the next fetch waits little.
-// 2. That one is large and late too. The topic with the most bytes in it becomes bulk.
+// 2. The next with records is large and late too. The topic with the most bytes in it becomes bulk.
 // 3. It stays so while it has a large share of the bulk fetcher's slow responses, and for BULK_US more.
 #include "core/server/replication/fetcher.h"
 
@@ -44,6 +44,8 @@ static void mark_topics(struct fetcher *f, const struct hmap *sums, size_t bytes
 
 bool fetcher__review_bulk(struct fetcher *f, const struct kp_fetch_response *r)
 {
+    if (f->response.is_filler)
+        return false;
     bool was_slow = f->was_slow;
     f->was_slow = false;
     if (f->kind == FETCHER_CATCH_UP || f->stock_leader ||
