@@ -35,6 +35,8 @@ def differences(want, got, api, path=''):
     field = path.rsplit('.', 1)[-1].split('[')[0]
     if path.endswith(EXPECTED.get(api, ())) and path and type(want) is type(got):
         return []
+    if path.endswith('[flush.messages].value'):  # Kraft syncs by default
+        want = '1'
     if isinstance(want, dict) and isinstance(got, dict):
         out = [f'{path}: has {sorted(got)}, not {sorted(want)}'] if set(want) != set(got) else []
         return out + [d for k in want if k in got for d in differences(want[k], got[k], api, f'{path}.{k}')]

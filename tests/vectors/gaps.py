@@ -23,6 +23,7 @@ SOURCE_ERRORS = (schema.SchemaError, config_keys.TableError)
 
 KEY_KINDS = {'client-metrics': 'client_metrics', 'user-client-quota': 'quota_client', 'ip-quota': 'quota_ip'}
 # Kafka has these too, but not in the table of its broker: its authorizer reads the first two, and the others can only be set at run time.
+SAFER_DEFAULTS = {'log.flush.interval.messages': '1', 'flush.messages': '1'}  # Kraft's, where it leaves Kafka's on purpose
 KEYS_OF_NO_TABLE = ('allow.everyone.if.no.acl.found', 'super.users', 'follower.replication.throttled.rate', 'leader.replication.throttled.rate',
                     'replica.alter.log.dirs.io.max.bytes.per.second')
 ZERO_UUID = 'A' * 22
@@ -185,7 +186,7 @@ def config_gaps(sources: Sources, rows: list[Row]) -> Iterator[str]:
         flags = [flag for flag in ('required', 'internal') if row.get(flag)] + [row.get('dynamic', '')]
         synonyms = row.get('server_keys') or ([row['server_key']] if 'server_key' in row else [])
         name = f'{KEY_KINDS.get(row["kind"], row["kind"])} key {row["name"]}'
-        kafka[name] = key_text(row['type'], row.get('default'), row.get('valid'), row['importance'], flags, synonyms)
+        kafka[name] = key_text(row['type'], SAFER_DEFAULTS.get(row['name'], row.get('default')), row.get('valid'), row['importance'], flags, synonyms)
     return compare(kafka, {
         f'{key.kind} key {key.name}':
             key_text(key.type, key.default and key.default.strip('"'), key.valid, key.importance, key.flags, key.synonyms if key.kind == 'topic' else [])

@@ -101,7 +101,7 @@ def test_a_shutdown_is_clean_only_if_no_write_was_lost(cluster, mount, kind, los
         for name in "lower", "upper", "work":
             (disk / name).mkdir()
         top = mount("overlay", "-t", "overlay", "-o", f"lowerdir={disk}/lower,upperdir={disk}/upper,workdir={disk}/work", "overlay")
-    node = cluster.single(extra={"log.dirs": top / "data", "metadata.log.dir": f"{cluster.root}/metadata"})
+    node = cluster.single(extra={"log.dirs": top / "data", "metadata.log.dir": f"{cluster.root}/metadata", **kraft.UNSYNCED})  # a sync would fail at once
     kraft.admin(node.address, "topics", "create", "--topic", "t")
     produce(node, "first\n")
     subprocess.run(["sync", "-f", disk], check=True)

@@ -85,7 +85,8 @@ def connect(node):
 ACLS = {'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer', 'allow.everyone.if.no.acl.found': 'true'}
 
 
-@pytest.mark.parametrize('extra', [{}, {**ACLS, 'max.incremental.fetch.session.cache.slots': 1}], ids=['default', 'acls_and_full_session_cache'])
+@pytest.mark.parametrize('extra', [kraft.UNSYNCED, {**kraft.UNSYNCED, **ACLS, 'max.incremental.fetch.session.cache.slots': 1}],
+                         ids=['unsynced', 'acls_and_full_session_cache'])
 def test_loops_that_serve_different_partitions_share_no_lock(cluster, extra):
     node, counts = start(cluster, 1, extra)
     with connect(node) as callers:
@@ -93,10 +94,18 @@ def test_loops_that_serve_different_partitions_share_no_lock(cluster, extra):
     assert not any(shared)
 
 
+def test_a_synced_produce_shares_only_the_locks_that_start_the_sync(cluster):
+    node, counts = start(cluster, 1, {})
+    with connect(node) as callers:
+        shared = shared_per_request(counts, callers, Caller.produce, 2)
+    assert all(place.startswith(('enqueue (replica_group_sync.c', 'node_pool_run ')) for place in shared)
+    assert shared.total() <= 2
+
+
 def test_a_replicated_produce_takes_no_lock_that_all_loops_take(cluster):
     """With one follower, a lock is shared at most by the producer's loop and the follower's. Its fetch session would be
     shared by all producers, so it has more fetchers than partitions, of which two rarely meet in one."""
-    node, counts = start(cluster, 2, {'num.replica.fetchers': 64})
+    node, counts = start(cluster, 2, {**kraft.UNSYNCED, 'num.replica.fetchers': 64})
     with connect(node) as callers:
         began = time.monotonic()
         shared = shared_per_request(counts, callers, Caller.produce, LOOPS)

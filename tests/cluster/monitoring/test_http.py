@@ -206,7 +206,7 @@ def test_groups_beyond_the_limit_are_counted_but_get_no_series(cluster):
 
 def test_probes_answer_during_recovery(cluster):
     node = monitoring.single(cluster)
-    replicated.Brokers([node]).create_topic('slow', [[1]])
+    replicated.Brokers([node]).create_topic('slow', [[1]], kraft.UNSYNCED_TOPIC)  # a journal's scan would open the blocker first
     replicated.Brokers([node]).produce('slow', wire.batch())
     node.kill()
     blocker = os.path.join(node.data, 'slow-0', 'partition.metadata')

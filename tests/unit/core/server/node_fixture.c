@@ -42,6 +42,9 @@ static void write_properties(struct nodes *n, struct sim_node *s)
     for (unsigned i = 0, k = 0; i < n->count; i++)
         if (n->node[i].roles & ROLE_CONTROLLER)
             strbuf_printf(&b, "%sn%d:%d", k++ ? "," : "", n->node[i].id, CONTROLLER_PORT);
+    if (!n->extra ||
+        !strstr(n->extra, "kraft.log.journal.bytes")) // the simulated disk copies it at each crash
+        strbuf_add_str(&b, "\nkraft.log.journal.bytes=1048576");
     strbuf_printf(&b, "\n%s\n", n->extra ? n->extra : "");
     (void)snprintf(s->properties, sizeof s->properties, "%s", strbuf_text(&b));
     strbuf_fini(&b);

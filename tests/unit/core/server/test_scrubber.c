@@ -198,7 +198,7 @@ static void a_damaged_checkpoint_starts_a_new_pass(void **state)
     assert_int_equal(vfs_faulty_corrupt(world_host_disk(f.host), "/data/.kraft-scrub", 3, 0x40), 0);
     fixture_restart(&f, false);
     world_run(f.world, FIRST_PASS_MS);
-    assert_int_equal(stats().bytes, closed_bytes());
+    assert_int_equal(stats().bytes, log_bytes); // the start has synced the active segment too
     fixture_stop(&f);
 }
 

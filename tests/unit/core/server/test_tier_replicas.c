@@ -17,7 +17,6 @@
 #include "core/server/partition/partition_query.h"
 #include "core/server/partition/tier/partition_tier.h"
 #include "core/server/replicas/replica_internal.h"
-#include "storage/journal/log_journal.h"
 #include "storage/log/log_purge.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/locked.h"
@@ -500,7 +499,6 @@ static bool fill_disk_during_the_copy(uint64_t call)
     assert_int_equal(world_host_death(s->host), WORLD_LIVES);
     tier_run(TIER_SETTLE_MS);
     check_whole(s, 0);
-    assert_false(log_journal_exists(s->server->broker.env.dirs[0].dir)); // the topic is not synced
     return failed;
 }
 
@@ -718,7 +716,7 @@ static void a_lost_abort_marker_is_written_again(void **state)
 // The history says that offset 3 is of a later epoch, as one that was rebuilt around damage can.
 static void a_wrong_epoch_history_costs_a_leader_no_record(void **state)
 {
-    tier_start(0, "", "");
+    tier_start(0, "", "flush.ms=600000"); // only synced batches are checked against the history
     produce_and_settle(5);
     struct sim_node *s = tier_leader();
     struct partition *p = replica(s);
