@@ -17,7 +17,6 @@
 #include "core/server/controller_client/controller_channel.h"
 #include "core/server/controller_client/stray_comparison.h"
 #include "core/server/partition/partition_usage.h"
-#include "core/server/replicas/copy_room.h"
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/upkeep/log_mover.h"
@@ -90,7 +89,7 @@ static void measure_dir(struct load_reports *r, unsigned index, uint64_t *file_s
     uint64_t available = 0, total = 0;
     if (fs->ops->stat(fs, log_dir_path(dir), &stat) != 0)
         return;
-    (void)copy_room_space(dir, &available, &total); // an unknown size is reported as 0
+    (void)log_dir_room(dir, &available, &total); // an unknown size is reported as 0
     int32_t at = r->out.dirs_count++, disk = 0;
     file_systems[at] = stat.fs;
     while (file_systems[disk] != stat.fs)

@@ -5,7 +5,6 @@
 #include "core/base/disk_room.h"
 #include "core/base/logline.h"
 #include "storage/dir/log_dir.h"
-#include "storage/journal/log_journal.h"
 
 #define LACKING_US 5000000 // after a refusal; a copy that still waits asks again sooner
 
@@ -15,22 +14,10 @@ int32_t copy_room_percent(const struct replica_dir *d)
     return told > 0 && told <= MOVE_FILL_PERCENT_MAX ? told : MOVE_FILL_PERCENT;
 }
 
-// A directory gets its journal with its first replica, after the plan that has counted its room. The move
-// would then wait for ever at the limit, for room that the journal gives up before any write stops.
-int copy_room_space(struct log_dir *dir, uint64_t *free_bytes, uint64_t *total_bytes)
-{
-    uint64_t used = 0, journal_bytes = 0;
-    int err = log_dir_room(dir, free_bytes, total_bytes);
-    log_journal_fill(dir, &used, &journal_bytes);
-    if (err == 0)
-        *free_bytes = *free_bytes + journal_bytes < *total_bytes ? *free_bytes + journal_bytes : *total_bytes;
-    return err;
-}
-
 bool copy_room_admits(struct broker_env *env, struct log_dir *dir, size_t bytes)
 {
     uint64_t free_bytes, total;
-    if (dir == NULL || log_dir_is_offline(dir) || copy_room_space(dir, &free_bytes, &total) != 0)
+    if (dir == NULL || log_dir_is_offline(dir) || log_dir_room(dir, &free_bytes, &total) != 0)
         return true;
     struct replica_dir *d = replica_dir_of(env, dir);
     if ((int64_t)bytes <= disk_room_for_moves((int64_t)total, (int64_t)free_bytes, copy_room_percent(d)))

@@ -6,8 +6,6 @@
 #include "core/server/partition/broker_env.h"
 
 int32_t copy_room_percent(const struct replica_dir *d); // to which copies may fill the disk
-// As log_dir_room, with the journal counted as free.
-int copy_room_space(struct log_dir *dir, uint64_t *free_bytes, uint64_t *total_bytes);
 // Whether a copy may write these bytes now. If not, it asks again later, and the directory counts as lacking
 // room.
 bool copy_room_admits(struct broker_env *env, struct log_dir *dir, size_t bytes);

@@ -147,7 +147,7 @@ def test_a_copy_leaves_a_disk_that_fills(cluster, new_disk):
 
 def test_a_plan_knows_that_a_replica_needs_one_disk(cluster, new_disk):
     """Broker 12 has room for three replicas in all, but each of its disks only for one."""
-    brokers = start(cluster, new_disk(200), f'{new_disk(38)},{new_disk(38)}', new_disk(200, 74))
+    brokers = start(cluster, new_disk(200), f'{new_disk(38)},{new_disk(38)}', new_disk(200, 74), settings=kraft.UNSYNCED)  # no room for journals
     fill(brokers, 't', [[11]] * 4, [10] * 4)
     assert [row['replicas_after'] for row in ask(brokers, 'brokers drain 11 --wait')['brokers']] == [0, 2, 2]
 

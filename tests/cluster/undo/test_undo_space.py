@@ -198,7 +198,6 @@ def test_a_replica_that_has_erased_its_copy_does_not_fill_its_disk(with_small_fo
         more.write(bytes(disk.free() - 18 * MIB))
     admin(brokers, 'undo', entry_of(brokers, TOPIC)['id'])
     kraft.wait_for('the warning', lambda: 'move_lacks_room' in admin(brokers, 'health', '-o', 'json', check=False).stdout)
-    journals = sum(path.stat().st_size for path in Path(disk.path).rglob('kraft-journal'))  # they give up their room
-    assert disk.free() + journals > 11 * MIB
+    assert disk.free() > 11 * MIB
     ballast.unlink()
     brokers.wait_equal(TOPIC, [11, 12])
