@@ -17,6 +17,8 @@
 #define OVERDUE_MS 2000         // beyond the wait of a fetch; TCP resumes soon after a shorter outage
 #define LOG_PERIOD_US 30000000  // a fetcher logs LOG_LINES warnings in this time
 #define LOG_LINES 5
+#define REPORT_WAIT_US                                                                                       \
+    200000 // for a moment in which no partition syncs, before partitions go to another lane
 #define IDLE_WAIT_MS_PER_BROKER 80
 #define IDLE_WAIT_MS_MAX 5000
 #define IDLE_WAITS_PER_LAG_TIME 6      // at least, within replica.lag.time.max.ms
@@ -108,10 +110,20 @@ static bool forbids_pipeline(const struct fetcher *f)
            node_timer_running(&f->catch_up.rest);
 }
 
+// Nothing can be reported from the end of a pipeline until the next lane's connection stands, which takes
+// three round trips. So records that are already here get their sync and its report first, unless more keep
+// coming.
+static bool gives_away(const struct fetcher *f)
+{
+    mono_us since = f->owner->surplus_since;
+    if (since == 0 || !fetcher__has_fetched(f))
+        return false;
+    return !fetcher__has(f, FOLLOWED_SYNCING) || node_now(f->loop) >= since + REPORT_WAIT_US;
+}
+
 static bool needs_idle_line(const struct fetcher *f)
 {
-    bool gives_away = f->owner->has_surplus && fetcher__has_fetched(f);
-    return gives_away || asks_for_offsets(f) || fetcher__has(f, FOLLOWED_CROSSING);
+    return gives_away(f) || asks_for_offsets(f) || fetcher__has(f, FOLLOWED_CROSSING);
 }
 
 static struct kp_pipeline_request plan_fetches(struct fetcher *f)

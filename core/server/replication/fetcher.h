@@ -106,7 +106,7 @@ struct catch_up {
 
 struct fetcher_owner {
     struct catch_up_signals *signals; // of the broker
-    bool has_surplus;                 // it wants to take partitions away, for which a pipeline must end
+    mono_us surplus_since; // it wants to take partitions away, for which a pipeline must end; 0 not
     // A response has been read in `work_us`. If no request is in flight, it may call followed_leave.
     void (*answered)(struct fetcher_owner *owner, struct fetcher *f, mono_us work_us);
 };

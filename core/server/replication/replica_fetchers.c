@@ -217,7 +217,7 @@ static void answered_cb(struct fetcher_owner *owner, struct fetcher *f, mono_us 
     lane->work_us += work_us;
     bool reports = node_now(f->loop) >= lane->reported_at + FETCHER_REPORT_US;
     bool can_give = f->pending.count == 0;
-    if (all->loops_count == 1 || !(reports || (owner->has_surplus && can_give)))
+    if (all->loops_count == 1 || !(reports || (owner->surplus_since > 0 && can_give)))
         return;
     mutex_lock(&all->lock);
     if (reports) {
@@ -230,7 +230,10 @@ static void answered_cb(struct fetcher_owner *owner, struct fetcher *f, mono_us 
     }
     if (can_give && lane->loop->posted == 0 && !all->stopping)
         hand_over_locked(lane, f);
-    owner->has_surplus = fetcher_routes_surplus(&all->routes, lane->id) > 0;
+    if (fetcher_routes_surplus(&all->routes, lane->id) == 0)
+        owner->surplus_since = 0;
+    else if (owner->surplus_since == 0)
+        owner->surplus_since = node_now(f->loop);
     mutex_unlock(&all->lock);
 }
 
