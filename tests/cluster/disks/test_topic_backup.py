@@ -255,6 +255,7 @@ def test_transactions_that_are_open_in_the_copy_are_aborted_and_replayed_whole(c
     def read():
         return txn_wire.read(site.nodes[0], 'orders')
     wait_end(4)
+    kraft.wait_for('the completion', lambda: 'CompleteCommit' in site.admin('txn', 'list'))  # else a failover repeats the marker
     site.write(['plain'])
     site.nodes[0].stop()
     site.run(BACK_UP)
@@ -262,6 +263,7 @@ def test_transactions_that_are_open_in_the_copy_are_aborted_and_replayed_whole(c
     site.settle()
     assert [aborted.end(commit=False), committed.send('orders', 'credit'), committed.end()] == [0] * 3
     wait_end(8)
+    kraft.wait_for('the completions', lambda: site.admin('txn', 'list').count('Complete') == 3)
     site.hand_out(site.backup(site.nodes[0]) / 'orders-0')
     site.put_back(site.nodes, site.nodes)
     kraft.wait_for('the records behind the open transactions', lambda: read() == ['early', 'plain'], step=0.05)
