@@ -73,7 +73,10 @@ bool journal_record_find(struct journal_header header, struct journal_window win
     const uint8_t *end = window.bytes.data + window.bytes.len;
     for (; *at < limit; ++*at) {
         const uint8_t *p = window.bytes.data + (*at - window.at);
-        p = memmem(p, (size_t)(end - p), salt, sizeof salt);
+        // A record usually begins where the last one ends. Under a sanitizer, a search checks the whole
+        // window.
+        if ((size_t)(end - p) < sizeof salt || memcmp(p, salt, sizeof salt) != 0)
+            p = memmem(p, (size_t)(end - p), salt, sizeof salt);
         *at = p ? window.at + (uint64_t)(p - window.bytes.data) : limit;
         if (*at >= limit)
             return false;
