@@ -90,7 +90,9 @@ static int64_t flush_rank(const struct topic_default *d, int64_t n)
 {
     if (n == 1 && strcmp(d->topic_key, "flush.messages") == 0)
         return RANK_OF_NO_FLUSH_KEY + 1;
-    return n > INT64_MAX - 3 ? INT64_MIN : RANK_OF_NO_FLUSH_KEY - 1 - (n > 0 ? n : 0);
+    if (n > INT64_MAX - 3) // "never", whose rank would overflow
+        return INT64_MIN;
+    return RANK_OF_NO_FLUSH_KEY - 1 - (n > 0 ? n : 0);
 }
 
 int64_t default_line_rank(const struct topic_default *d, struct default_line line)

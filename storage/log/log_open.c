@@ -425,7 +425,10 @@ int plog_set_topic_id(struct partition_log *log, struct uuid topic_id, struct er
     // A power cut takes this file from many new logs at once. Without records, they are like new ones again.
     bool durable = !log->loaded || plog_end_offset(log) > 0;
     int rc = partition_metadata_write(log_dir_fs(log->dir), dir, topic_id, durable, msg);
-    log->metadata = rc ? METADATA_MISSING : durable ? METADATA_SYNCED : METADATA_UNSYNCED;
+    if (rc)
+        log->metadata = METADATA_MISSING;
+    else
+        log->metadata = durable ? METADATA_SYNCED : METADATA_UNSYNCED;
     if (!durable)
         log->loaded->names_changed++;
     return rc ? plog__failed(log, rc, msg, "cannot write partition.metadata") : 0;
