@@ -31,7 +31,7 @@ static void count_batches(const struct salvage_args *a, struct vfs_file *file, u
         }
     }
     segment_reader_fini(&r);
-    if (end > 0 && a->log && !a->log->dir->loaded)
+    if (end > 0 && a->log && a->log->dir->phase != LOG_DIR_LOADED)
         log_dir_store_cut(a->log, LOG_CUT_END, end);
 }
 

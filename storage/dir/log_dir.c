@@ -57,7 +57,7 @@ const char *log_dir_warning(const struct log_dir *d)
 }
 void log_dir_loaded(struct log_dir *d)
 {
-    d->loaded = true;
+    d->phase = LOG_DIR_LOADED;
     log_synced__drop_unclaimed(d);
 }
 
@@ -640,7 +640,7 @@ int log_dir_close(struct log_dir *d, broker_epoch epoch, struct errmsg *msg)
     if (rc == 0 && !log_dir_is_offline(d)) {
         struct manifest_sums sums;
         rc = log_dir__write_all(d, &sums, msg);
-        bool clean = rc == 0 && d->loaded && !d->close_failed && !d->journal_found;
+        bool clean = rc == 0 && d->phase == LOG_DIR_LOADED && !d->close_failed && !d->journal_found;
         if (clean && log_journal_exists(d))
             rc = log_journal__remove(d, msg);
         if (clean && rc == 0)

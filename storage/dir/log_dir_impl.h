@@ -41,6 +41,12 @@ struct log_dir_gone {
     char name[];   // "TOPIC-N"; key of the map
 };
 
+enum log_dir_phase {
+    LOG_DIR_LOADING,       // the logs of the start are being opened
+    LOG_DIR_AWAITING_SYNC, // the same, and the journal's replay will then sync all recovered logs at once
+    LOG_DIR_LOADED,        // log_dir_loaded was called
+};
+
 struct log_dir {
     struct vfs *fs;
     char *path;               // mem_alloc
@@ -68,8 +74,7 @@ struct log_dir {
     bool metadata_only;              // see log_dir_options
     enum log_origin origin;          // of this start; constant after log_dir_open
     bool had_failed_sync;            // the page cache may hold what the disk never got
-    bool replay_syncs;               // the replay is still to come, and will sync all recovered logs at once
-    bool loaded;                     // log_dir_loaded was called
+    enum log_dir_phase phase;        // of the start
     bool close_unsynced;             // closed logs wrote files that were not synced
     bool close_failed;               // a log was not closed cleanly
     struct mutex writer;             // held by the thread that writes checkpoints; taken before `mutex`

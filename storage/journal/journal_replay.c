@@ -113,7 +113,8 @@ int journal_replay__open(struct log_dir *d, struct errmsg *msg)
         last = *last ? &(*last)->next : last;
     }
     // Where no log syncs its writes, a start after a mere kill should not wait for the page cache.
-    d->replay_syncs = d->journal_found || (log_synced__has_flags(d) && !log_dir_was_clean(d));
+    if (d->journal_found || (log_synced__has_flags(d) && !log_dir_was_clean(d)))
+        d->phase = LOG_DIR_AWAITING_SYNC;
     return rc;
 }
 
@@ -127,7 +128,8 @@ bool journal_replay__is_whole(const struct log_dir *d)
 
 void journal_replay__close(struct log_dir *d)
 {
-    d->replay_syncs = false;
+    if (d->phase == LOG_DIR_AWAITING_SYNC)
+        d->phase = LOG_DIR_LOADING;
     for (struct journal_found *f; (f = d->journal_found) != NULL;) {
         d->journal_found = f->next;
         journal_scan_fini(&f->scan);
@@ -514,7 +516,7 @@ int journal_replay(struct log_dir *d, struct journal_replayed *out, struct errms
         log_synced__distrust_flags(d);
     if (rc == 0)
         rc = log_synced__settle_flags(d, msg); // while the evidence against them exists
-    if (rc == 0 && (d->replay_syncs || d->had_failed_sync))
+    if (rc == 0 && (d->phase == LOG_DIR_AWAITING_SYNC || d->had_failed_sync))
         rc = sync_logs(d, msg);
     if (rc == 0 && (d->journal_found || has_damage))
         rc = log_journal__remove(d, msg);

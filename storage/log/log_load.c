@@ -80,7 +80,8 @@ static void drop_stray_snapshots(struct partition_log *log)
 // replay is about to sync all logs at once. Only the replay syncs a log without segments.
 static int sync_or_postpone(struct partition_log *log, const char *dir, bool untouched, struct errmsg *msg)
 {
-    bool waits = untouched || (log->dir->replay_syncs && !log->no_producers && !log->dir->had_failed_sync);
+    bool waits = untouched || (log->dir->phase == LOG_DIR_AWAITING_SYNC && !log->no_producers &&
+                               !log->dir->had_failed_sync);
     log->loaded->recovered_unsynced = waits;
     if (waits)
         plog__store(&log->first_base, -1);
@@ -124,8 +125,8 @@ static void restore_start(struct partition_log *log)
 {
     log_offset listed = log->loaded->checksums.recorded.start, end = plog_end_offset(log);
     log_offset start = listed < end ? listed : end;
-    if (!log->dir->lacks_starts || log->dir->loaded || log->adoption.kind != PLOG_NOT_ADOPTED ||
-        start <= plog_start_offset(log))
+    if (!log->dir->lacks_starts || log->dir->phase == LOG_DIR_LOADED ||
+        log->adoption.kind != PLOG_NOT_ADOPTED || start <= plog_start_offset(log))
         return;
     plog__store(&log->start, start);
     log_dir__touch(log->dir, false);

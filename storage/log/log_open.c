@@ -258,7 +258,7 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
         plog__store(&log->watermark, 0); // a load that has emptied the log has moved it
         if (rc == 0)
             plog__restore_watermark(log, &saved);
-    } else if (dir->loaded) { // else, and where it fails, before the first append
+    } else if (dir->phase == LOG_DIR_LOADED) { // else, and where it fails, before the first append
         (void)log_dir__forget_gone(dir, args->topic, args->partition, NULL);
     }
     report->end_offset = plog__load(&log->end);

@@ -74,8 +74,8 @@ static bool survey_tail(struct partition_log *log, const struct log_tail_start *
 bool plog__is_unfinished(struct partition_log *log, const struct log_tail_start *tail)
 {
     const struct log_dir *d = log->dir;
-    if (!d->replay_syncs || d->had_failed_sync || !journal_replay__is_whole(d) || log->no_producers ||
-        log->adoption.kind != PLOG_NOT_ADOPTED || tail->next < plog_recovery_point(log))
+    if (d->phase != LOG_DIR_AWAITING_SYNC || d->had_failed_sync || !journal_replay__is_whole(d) ||
+        log->no_producers || log->adoption.kind != PLOG_NOT_ADOPTED || tail->next < plog_recovery_point(log))
         return false;
     struct survey found;
     if (!survey_tail(log, tail, &found))

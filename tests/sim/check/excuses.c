@@ -35,6 +35,17 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .row = "No replica has a",
             .is_loss = true,
         },
+    [EXCUSE_LOOKS_UNFINISHED] =
+        {
+            .name = "looks-unfinished",
+            .cause =
+                "after a crash, a start reads wrong bytes among a log's newest writes, and takes them for "
+                "an unfinished write",
+            .scope = "that their removal is no warning",
+            .ends = "with that start",
+            .row = "After a crash, every copy has a bad block",
+            .is_loss = true,
+        },
     [EXCUSE_ACKS_1] =
         {
             .name = "acks-1",

@@ -366,17 +366,28 @@ static void disk_changed(struct sim_ledger *l, const struct sim_note *n)
     }
 }
 
+// The removal of an unfinished write is no report of a loss. Only wrong bytes can make it take a record.
+static void removed_unfinished(struct sim_ledger *l, const struct sim_note *n)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        struct ledger_partition *p = l->list[i];
+        if (ledger_has_rotted(p) && sim_ledger_is_named(p, n->text) && may_hold(l, p, n->node) &&
+            sim_excused(l->sim, EXCUSE_LOOKS_UNFINISHED)) {
+            rot(l, p, p->rots_from);
+            p->told_ms = ledger__now_ms(l);
+        }
+    }
+}
+
 // A line that tells of loss: of a partition by its name, or of a whole directory of a broker that holds it.
 static void told(struct sim_ledger *l, const struct sim_note *n)
 {
-    // Damage to the newest synced block of a log can look just like an unfinished write.
-    bool is_unfinished = n->text && strstr(n->text, "removed an unfinished write");
-    if ((n->error > LOG_LEVEL_WARN && !is_unfinished) || !n->node || !n->text)
+    if (n->error > LOG_LEVEL_WARN || !n->node || !n->text)
         return;
     bool directory = strncmp(n->text, "log: log directory", 18) == 0;
     bool lacks_directory = strstr(n->text, "replica's log directory is missing") != NULL;
     // A start cuts a log at the first damage, and keeps a log aside whose topic id cannot be read.
-    bool cuts = strstr(n->text, "truncated a corrupt log") || strstr(n->text, "torn tail") || is_unfinished ||
+    bool cuts = strstr(n->text, "truncated a corrupt log") || strstr(n->text, "torn tail") ||
                 strstr(n->text, "was set aside");
     if (directory && strstr(n->text, "offline"))
         lose_unsynced(l, n);
@@ -417,6 +428,8 @@ void ledger__note_fault(struct sim_ledger *l, const struct sim_note *n)
         read_wrong(l, n);
         break;
     case NOTE_LOG:
+        if (n->node && n->text && strstr(n->text, "removed an unfinished write"))
+            removed_unfinished(l, n);
         told(l, n);
         break;
     default:

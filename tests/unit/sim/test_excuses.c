@@ -9,7 +9,6 @@ static const char *const without_excuse[] = {
     "Records that are produced with old timestamps",
     "Syncing is turned off, all replicas lose", // its cause is that of replicas-unsynced
     "A slow broker is [demoted]",               // no plan loses the disks of both other replicas
-    "After a crash, every copy has a bad block",
     "A [clock is ahead]",
     "An idempotent producer retries",
     "A transactional producer uses version 1", // checked in full

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Synced writes on near brokers whose disks are slow. Broker 11 leads, 12 follows, and all times are
 // simulated.
+#include "core/config/resolve.h"
 #include "storage/journal/log_journal.h"
 #include "tests/unit/core/server/replicated_topics.h"
 #include "tests/unit/test_group.h"
@@ -11,9 +12,9 @@
 static struct nodes n;
 static struct sim_node *leader, *follower;
 
-static void begin(int32_t partitions)
+static void begin_with(int32_t partitions, const char *settings)
 {
-    nodes_init(&n, 1, 1, 2, false, "log.flush.interval.messages=1\nkraft.log.journal.bytes=1048576");
+    nodes_init(&n, 1, 1, 2, false, settings);
     nodes_start_all(&n);
     assert_true(nodes_wait_running(&n, LONG_MS));
     leader = nodes_get(&n, 11);
@@ -21,6 +22,11 @@ static void begin(int32_t partitions)
     create_partitions_on(leader, "t", partitions, broker_list_of((broker_id[]){11, 12}, 2), NULL, NULL);
     world_run(n.world, 1000);
     produce(leader, "t", -1, 10);
+}
+
+static void begin(int32_t partitions)
+{
+    begin_with(partitions, "kraft.log.journal.bytes=1048576");
 }
 
 static int end(void **unused)
@@ -112,6 +118,14 @@ static void the_journal_gives_up_its_room_and_takes_it_again(void **unused)
     assert_int_equal(log_journal_state(dir_of(leader)), JOURNAL_OPEN);
 }
 
+static void a_broker_whose_topics_do_not_sync_makes_no_journal(void **unused)
+{
+    begin_with(1, "log.flush.interval.messages=" FLUSH_NEVER);
+    world_run(n.world, 11000);
+    assert_int_equal(log_journal_state(dir_of(leader)), JOURNAL_ABSENT);
+    assert_int_equal(log_journal_state(dir_of(follower)), JOURNAL_ABSENT);
+}
+
 static void many_logs_that_bypass_the_journal_share_one_sync(void **unused)
 {
     const int32_t partitions = 100;
@@ -146,6 +160,7 @@ TEST_GROUP("synced_writes")
         TEST(a_write_under_load_waits_for_two_syncs_at_most),
         TEST(a_catch_up_waits_for_no_sync_but_the_last),
         TEST(the_journal_gives_up_its_room_and_takes_it_again),
+        TEST(a_broker_whose_topics_do_not_sync_makes_no_journal),
         TEST(many_logs_that_bypass_the_journal_share_one_sync),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
