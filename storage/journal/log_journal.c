@@ -250,15 +250,30 @@ void log_journal__flushed(struct partition_log *log, uint64_t began, bool covere
 {
     if (plog_recovery_point(log) >= log->loaded->journaled.end)
         atomic_store(&log->journaled.needed_from, 0);
-    else if (covered && began > atomic_load(&log->journaled.needed_from))
+    else if (covered && log_journal_is_needed_by(log) && began > atomic_load(&log->journaled.needed_from))
         atomic_store(&log->journaled.needed_from, began);
 }
 
-// The fallback is a sync of the file system, which needs neither space for side files nor a descriptor.
+void log_journal__segments_synced(struct partition_log *log, struct journaled_offsets synced)
+{
+    struct log_loaded *l = log->loaded;
+    bool is_all = synced.end >= plog_end_offset(log); // during a truncation, the entries reach beyond that
+    if (!is_all && synced.end < l->journaled.end)
+        return;
+    l->journaled = synced;
+    atomic_store(&log->journaled.needed_from, 0);
+    if (is_all)
+        l->unflushed_since = -1;
+    log_synced__note(log);
+}
+
+// The fallback is a sync of the file system, which needs no descriptor and takes any number of segments.
 int log_journal__flush(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
 {
     int rc = log_journal_is_needed_by(log) ? plog__flush_all(log, lock, msg) : 0;
-    if ((rc != ERR_NOSPACE && rc != ERR_BUSY) || log_dir_sync_all(log->dir, NULL) != 0)
+    if (rc != ERR_NOSPACE && rc != ERR_BUSY)
+        return rc;
+    if (log_journal_is_needed_by(log) && log_dir_sync_all(log->dir, NULL) != 0)
         return rc;
     atomic_store(&log->journaled.needed_from, 0);
     return 0;
@@ -333,22 +348,6 @@ bool log_journal_is_filling(const struct log_dir *d)
     if (log_journal_state(d) != JOURNAL_OPEN || atomic_load(&j->pinned) || log_dir__has_failed(d))
         return false;
     return atomic_load(&j->head) - atomic_load(&j->tail) + j->owed > j->ring.header.ring_bytes / 2;
-}
-
-// A draining journal takes no entries, so the sync covers all batches that it has.
-int log_journal_sync_away(struct log_dir *d, struct errmsg *msg)
-{
-    MUST(log_journal_state(d) == JOURNAL_DRAINING);
-    int rc = log_dir_sync_all(d, msg);
-    if (rc || log_dir__has_failed(d))
-        return rc ? rc : ERR_OFFLINE;
-    mutex_lock(&d->mutex);
-    LIST_FOR_EACH(it, &d->logs)
-    {
-        atomic_store(&LIST_ENTRY(it, struct partition_log, link)->journaled.needed_from, 0);
-    }
-    mutex_unlock(&d->mutex);
-    return 0;
 }
 
 // The new tail is the oldest needed entry. Only the group sync adds entries, so no need arises meanwhile.

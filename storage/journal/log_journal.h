@@ -42,9 +42,6 @@ bool log_journal_is_needed_by(const struct partition_log *log); // no lock
 // Frees the entries that no log needs, by a record with the ring's new tail. That record also has what was
 // added since the last write. A draining journal that no log needs becomes drained. Slow.
 int log_journal_review(struct log_dir *d, struct errmsg *msg);
-// Ends the reliance of all logs on a draining journal by a sync of the file system, which unlike a flush
-// needs no room for side files. Any thread; slow.
-int log_journal_sync_away(struct log_dir *d, struct errmsg *msg);
 
 // ---- inside storage/log and storage/journal ---------------------------------------------------------------
 // A log's entries. Positions are those of storage/journal/journal_record.h, and 0 stands for none.
@@ -52,7 +49,7 @@ struct journaled {
     _Atomic uint64_t needed_from; // at or before its first entry above the recovery point
     _Atomic uint64_t last;        // of the record with its last entry
 };
-// The offsets of a loaded log's entries.
+// The offsets of a loaded log's entries. A flush of the segments alone stands for an entry here.
 struct journaled_offsets {
     log_offset end;     // of its last entry
     log_offset written; // `end`, once that entry is durable
@@ -77,6 +74,8 @@ void log_journal__drop_kept(struct partition_log *log);
 uint64_t log_journal__position(const struct log_dir *d); // the ring's head; 0 before the first journal
 // Ends a flush that began at position `began`. `covered`: the flush took all the log's entries until then.
 void log_journal__flushed(struct partition_log *log, uint64_t began, bool covered);
+// Ends a flush that had no room for the side files. The log needs no entries up to `synced` any more.
+void log_journal__segments_synced(struct partition_log *log, struct journaled_offsets synced);
 // Ends the reliance of a log on the journal, also on a full disk. `lock` is as in log_prepare.h, or NULL.
 // Slow.
 int log_journal__flush(struct partition_log *log, struct mutex *lock, struct errmsg *msg);

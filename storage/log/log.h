@@ -383,6 +383,10 @@ struct plog_changes {
     unsigned marks; // see marks_changed
     bool metadata;  // partition.metadata was not synced
 };
+enum plog_flush_scope {
+    PLOG_FLUSH_WHOLE,
+    PLOG_FLUSH_SEGMENTS, // the side files lack room: it raises the durable offset, and ends with ERR_NOSPACE
+};
 struct plog_flush {
     struct partition_log *log;
     log_offset up_to;                         // recovery point after success
@@ -397,6 +401,7 @@ struct plog_flush {
     uint64_t size;               // bytes of the active segment at the begin
     uint64_t journal;            // the journal's position at the begin
     bool covers_journal;         // `up_to` is behind the log's entries of then
+    enum plog_flush_scope scope; // decided at the begin
     int result;                  // of `run`
 };
 // Everything below the end offset of now that is not yet on disk. Returns false where there is nothing to do.

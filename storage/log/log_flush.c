@@ -6,6 +6,11 @@
 // directory if names changed, all at once. end (lock): if no truncation came in between, the segments' synced
 // sizes and the recovery point move. A failed sync takes the directory offline: the kernel may have thrown
 // the pages away.
+//
+// A full disk may have no room for the side files. A follower that could not make its records durable would
+// never fetch the log start that makes room, and the journal could not give up its own. So such a flush still
+// syncs the segments. The recovery point stays, since a recovery must rebuild the side files, but the records
+// are as durable as those in the journal.
 #include <limits.h>
 #include "core/base/mem.h"
 #include "storage/log/log_impl.h"
@@ -63,7 +68,7 @@ static int take_segment(struct partition_log *log, struct plog_flush *f, const s
         rc = segment_open(s, at, 0, &f->files[f->count], NULL);
         f->count += rc == 0;
     }
-    unsigned sides = segment_unsynced_sides(s);
+    unsigned sides = f->scope == PLOG_FLUSH_WHOLE ? segment_unsynced_sides(s) : 0;
     for (int k = LAYOUT_INDEX; k <= LAYOUT_TXNINDEX && rc == 0; k++)
         if (sides & (unsigned)SIDE_INDEX << (k - LAYOUT_INDEX))
             rc = take_side(f, at, s->base, (enum layout_kind)k);
@@ -130,6 +135,10 @@ static bool begin(struct partition_log *log, unsigned stop, struct plog_flush *f
     struct segment_place at = plog__place(log);
     f->generation = l->generation;
     f->result = write_side_files(log);
+    if (f->result == ERR_NOSPACE) {
+        f->scope = PLOG_FLUSH_SEGMENTS;
+        f->result = 0;
+    }
     f->changes = changes_of(log);
     for (enum small_file_kind kind = 0; kind < SMALL_FILES && f->result == 0; kind++)
         if (is_later(l->small_written_at[kind], l->small_synced))
@@ -138,11 +147,12 @@ static bool begin(struct partition_log *log, unsigned stop, struct plog_flush *f
     if (f->result == 0 && f->changes.metadata)
         f->result = take_named(f, &at, PARTITION_METADATA_NAME);
     f->up_to = plog__load(&log->end);
+    unsigned files_per_segment = f->scope == PLOG_FLUSH_WHOLE ? FILES_PER_SEGMENT : 1;
     f->through = l->count;
     for (unsigned i = 0; i < l->count && f->result == 0; i++) {
         if (!segment_dirty(l->segments[i]))
             continue;
-        if (i >= stop || f->count + FILES_PER_SEGMENT > PLOG_FLUSH_FILES) { // the rest is for the next time
+        if (i >= stop || f->count + files_per_segment > PLOG_FLUSH_FILES) { // the rest is for the next time
             f->up_to = l->segments[i]->base;
             f->through = i;
             break;
@@ -156,7 +166,8 @@ static bool begin(struct partition_log *log, unsigned stop, struct plog_flush *f
     if (f->changes.names != l->names_synced || f->changes.marks != l->marks_synced)
         f->sync_dir = mem_strdup(at.dir);
     f->sync_own_name = !l->own_name_synced;
-    return f->result || f->count || f->sync_dir || f->up_to > plog__load(&log->recovery);
+    return f->result || f->scope == PLOG_FLUSH_SEGMENTS || f->count || f->sync_dir ||
+           f->up_to > plog__load(&log->recovery);
 }
 
 bool plog_flush_begin(struct partition_log *log, struct plog_flush *f)
@@ -240,6 +251,15 @@ static void raise_recovery_point(struct partition_log *log, log_offset to)
         log->loaded->unflushed_since = -1;
 }
 
+static struct journaled_offsets end_of(const struct plog_flush *f)
+{
+    bool is_in_active = f->up_to > f->active;
+    return (struct journaled_offsets){.end = f->up_to,
+                                      .written = f->up_to,
+                                      .segment = is_in_active ? f->active : f->up_to,
+                                      .pos = is_in_active ? f->size : 0};
+}
+
 int plog_flush_end(struct plog_flush *f, struct errmsg *msg)
 {
     struct partition_log *log = f->log;
@@ -251,6 +271,11 @@ int plog_flush_end(struct plog_flush *f, struct errmsg *msg)
     if (rc == 0 && log_dir__has_failed(log->dir))
         rc = ERR_IO;
     bool same = l && l->generation == f->generation;
+    if (rc == 0 && f->scope == PLOG_FLUSH_SEGMENTS) {
+        if (same)
+            log_journal__segments_synced(log, end_of(f));
+        rc = ERR_NOSPACE;
+    }
     if (rc == 0)
         note_changes_synced(log, &f->changes, f->sync_dir != NULL);
     if (rc == 0 && same) {

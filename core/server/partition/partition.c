@@ -460,9 +460,10 @@ bool partition_flush_done_locked(struct partition *p, int16_t error, struct wake
     LIST_FOR_EACH_SAFE(node, &p->flushes)
     {
         struct partition_ack *ack = LIST_ENTRY(node, struct partition_ack, link);
-        if (error != KE_NONE || ack->last_offset < flushed) {
+        if (ack->last_offset < flushed)
+            end_ack(ack, KE_NONE, wl);
+        else if (error != KE_NONE)
             end_ack(ack, error, wl);
-        }
     }
     return p->log != NULL && !list_is_empty(&p->flushes);
 }

@@ -105,10 +105,7 @@ static void free_journal(struct journal_keeper *k)
     if (left > 0 &&
         (left < TOGETHER_LOGS_MIN || !flusher_flush_together(k->flusher, r.partitions + done, left)))
         flush_on_threads(&r, left);
-    // A flush needs room for side files, so a disk that others have filled would never get the journal's
-    // back.
-    if (atomic_load(&r.has_failed) &&
-        (log_journal_state(k->dir) != JOURNAL_DRAINING || log_journal_sync_away(k->dir, NULL) != 0))
+    if (atomic_load(&r.has_failed))
         k->not_before = node_clock(k->manager->env->node) + FREE_RETRY_US;
     for (size_t i = 0; i < r.count; i++)
         partition_unref(r.partitions[i]);

@@ -121,12 +121,46 @@ static void it_is_drained_on_a_disk_without_room_for_a_flush(void **unused)
     vfs_faulty_set_capacity(s.disk, 1);
     log_journal_drain(s.dir);
     assert_int_equal(plog_flush_all(t, NULL), ERR_NOSPACE);
-    assert_int_equal(log_journal_sync_away(s.dir, NULL), 0);
     assert_int_equal(log_journal_review(s.dir, NULL), 0);
     assert_int_equal(log_journal_remove(s.dir, NULL), 0);
     assert_false(vfs_faulty_exists(s.disk, JOURNAL));
     vfs_faulty_set_capacity(s.disk, 0);
     cut_power_and_expect(0, 3);
+}
+
+// Neither may depend on a sync of the file system, which some kernels and file systems cannot offer.
+static void a_full_disk_holds_up_neither_a_truncation_nor_the_durable_offset(void **unused)
+{
+    for (uint64_t seed = 0; seed < 20; seed++) {
+        assert_int_equal(begin(NULL), 0);
+        append_synced(3);
+        uint64_t syncs = vfs_faulty_calls(s.disk, VFS_CALL_SYNC_FS);
+        vfs_faulty_set_capacity(s.disk, 1);
+        assert_int_equal(plog_truncate_to(t, 2, NULL), 0);
+        assert_int_equal(plog_flush_all(t, NULL), ERR_NOSPACE);
+        assert_int_equal(plog_recovery_point(t), 0);
+        assert_int_equal(plog_durable_offset(t), 2);
+        assert_int_equal(vfs_faulty_calls(s.disk, VFS_CALL_SYNC_FS), syncs);
+        vfs_faulty_set_capacity(s.disk, 0);
+        cut_power_and_expect(seed, 2);
+        (void)end(NULL);
+    }
+}
+
+static void it_continues_a_log_whose_flush_had_no_room(void **unused)
+{
+    for (uint64_t seed = 0; seed < 20; seed++) {
+        assert_int_equal(begin(NULL), 0);
+        append_synced(1);
+        store_fill(&s, t, 2, 1);
+        vfs_faulty_set_capacity(s.disk, 1);
+        assert_int_equal(plog_flush_all(t, NULL), ERR_NOSPACE);
+        assert_false(log_journal_is_needed_by(t));
+        vfs_faulty_set_capacity(s.disk, 0);
+        append_synced(2);
+        cut_power_and_expect(seed, 5);
+        (void)end(NULL);
+    }
 }
 
 static void drain(void)
@@ -242,6 +276,8 @@ TEST_GROUP("journal_life")
         TEST(it_no_longer_suits_when_room_runs_out_or_a_much_larger_one_fits),
         TEST(it_stays_while_a_log_relies_on_it),
         TEST(it_is_drained_on_a_disk_without_room_for_a_flush),
+        cmocka_unit_test(a_full_disk_holds_up_neither_a_truncation_nor_the_durable_offset),
+        cmocka_unit_test(it_continues_a_log_whose_flush_had_no_room),
         TEST(one_of_another_size_takes_its_place),
         cmocka_unit_test(a_crash_during_its_replacement_is_no_damage_and_undoes_no_truncation),
         TEST(a_quick_disk_syncs_a_larger_write_in_its_own_log),
