@@ -535,16 +535,22 @@ struct kp_kept_bytes kp_tag_get_kept_bytes(const struct kp_unknown_tags *tags)
         (int64_t)(bytes_load_be64(value.data + sizeof(uint64_t)) & (INT64_MAX / 2))};
 }
 
-// KP_TAG_JOURNAL_BYTES: an int64.
-void kp_tag_add_journal_bytes(struct kp_unknown_tags *tags, uint64_t bytes, struct arena *arena)
+// KP_TAG_JOURNAL_BYTES: two int64, in the order of the struct.
+void kp_tag_add_journal_bytes(struct kp_unknown_tags *tags, struct kp_journal_bytes journal,
+                              struct arena *arena)
 {
-    bytes_store_be64(add_value(tags, KP_TAG_JOURNAL_BYTES, sizeof bytes, arena), bytes);
+    uint8_t *value = add_value(tags, KP_TAG_JOURNAL_BYTES, 2 * sizeof(uint64_t), arena);
+    bytes_store_be64(value, (uint64_t)journal.taken);
+    bytes_store_be64(value + sizeof(uint64_t), (uint64_t)journal.due);
 }
 
-int64_t kp_tag_get_journal_bytes(const struct kp_unknown_tags *tags)
+struct kp_journal_bytes kp_tag_get_journal_bytes(const struct kp_unknown_tags *tags)
 {
     struct slice value = kp_tag_get(tags, KP_TAG_JOURNAL_BYTES);
-    return value.len < sizeof(uint64_t) ? -1 : (int64_t)(bytes_load_be64(value.data) & INT64_MAX);
+    if (value.len < 2 * sizeof(uint64_t))
+        return (struct kp_journal_bytes){.taken = -1};
+    return (struct kp_journal_bytes){(int64_t)(bytes_load_be64(value.data) & INT64_MAX),
+                                     (int64_t)(bytes_load_be64(value.data + sizeof(uint64_t)) & INT64_MAX)};
 }
 
 // KP_TAG_RELEASES, a list of:

@@ -348,9 +348,15 @@ struct kp_kept_bytes {
 void kp_tag_add_kept_bytes(struct kp_unknown_tags *tags, struct kp_kept_bytes kept, struct arena *arena);
 struct kp_kept_bytes kp_tag_get_kept_bytes(const struct kp_unknown_tags *tags); // zeros without the tag
 
-// DescribeLogDirs response, per directory: the size of its journal, or 0. It is not among the usable bytes.
+// DescribeLogDirs response, per directory: the room of its journal.
 #define KP_TAG_JOURNAL_BYTES 10016
-void kp_tag_add_journal_bytes(struct kp_unknown_tags *tags, uint64_t bytes, struct arena *arena);
-int64_t kp_tag_get_journal_bytes(const struct kp_unknown_tags *tags); // -1 without the tag
+struct kp_journal_bytes {
+    int64_t taken; // 0 without a journal; not among the usable bytes
+    int64_t due;   // of the usable bytes, once the directory gets its first replica
+};
+void kp_tag_add_journal_bytes(struct kp_unknown_tags *tags, struct kp_journal_bytes journal,
+                              struct arena *arena);
+struct kp_journal_bytes
+kp_tag_get_journal_bytes(const struct kp_unknown_tags *tags); // -1 and 0 without the tag
 
 #endif

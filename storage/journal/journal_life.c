@@ -57,6 +57,26 @@ uint64_t log_journal_suitable_bytes(struct log_dir *d, uint64_t bytes_max)
     return bytes_for(room, total, bytes_max);
 }
 
+// The metadata log is none.
+static bool has_replica(struct log_dir *d)
+{
+    bool has = false;
+    mutex_lock(&d->mutex);
+    LIST_FOR_EACH(it, &d->logs)
+    {
+        has = !LIST_ENTRY(it, struct partition_log, link)->no_producers;
+        if (has)
+            break;
+    }
+    mutex_unlock(&d->mutex);
+    return has;
+}
+
+uint64_t log_journal_due_bytes(struct log_dir *d, uint64_t bytes_max)
+{
+    return log_journal_exists(d) || has_replica(d) ? 0 : log_journal_suitable_bytes(d, bytes_max);
+}
+
 bool log_journal_suits(struct log_dir *d, uint64_t bytes_max)
 {
     uint64_t total = 0, room = look_at_volume(d, &total);

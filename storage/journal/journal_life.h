@@ -30,6 +30,9 @@ static inline bool log_journal_exists(const struct log_dir *d)
 
 // The size for a new journal, at most `bytes_max`; 0 if the volume has no room for one.
 uint64_t log_journal_suitable_bytes(struct log_dir *d, uint64_t bytes_max);
+// The same for a directory that has neither a replica nor a journal, and else 0. It gets its journal with its
+// first replica. A move that was planned into that room would wait at the limit for ever.
+uint64_t log_journal_due_bytes(struct log_dir *d, uint64_t bytes_max);
 // Whether an open journal is neither in the way nor much smaller than a new one would be.
 bool log_journal_suits(struct log_dir *d, uint64_t bytes_max);
 // Whether appends have lately seen so little room that log_journal_suits should be asked. Uses no disk.

@@ -20,6 +20,7 @@
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/upkeep/log_mover.h"
+#include "storage/journal/journal_life.h"
 
 #define START_POLL_MS 200 // until the broker is unfenced
 #define INTERVAL_MS 10000 // until a controller has named its own
@@ -90,6 +91,8 @@ static void measure_dir(struct load_reports *r, unsigned index, uint64_t *file_s
     if (fs->ops->stat(fs, log_dir_path(dir), &stat) != 0)
         return;
     (void)log_dir_room(dir, &available, &total); // an unknown size is reported as 0
+    uint64_t journal_bytes = log_journal_due_bytes(dir, r->broker->settings.journal_bytes);
+    available -= journal_bytes < available ? journal_bytes : available;
     int32_t at = r->out.dirs_count++, disk = 0;
     file_systems[at] = stat.fs;
     while (file_systems[disk] != stat.fs)

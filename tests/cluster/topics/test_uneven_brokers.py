@@ -147,9 +147,16 @@ def test_a_copy_leaves_a_disk_that_fills(cluster, new_disk):
 
 def test_a_plan_knows_that_a_replica_needs_one_disk(cluster, new_disk):
     """Broker 12 has room for three replicas in all, but each of its disks only for one."""
-    brokers = start(cluster, new_disk(200), f'{new_disk(38)},{new_disk(38)}', new_disk(200, 74), settings=kraft.UNSYNCED)  # no room for journals
+    brokers = start(cluster, new_disk(200), f'{new_disk(40)},{new_disk(40)}', new_disk(200, 71))
     fill(brokers, 't', [[11]] * 4, [10] * 4)
     assert [row['replicas_after'] for row in ask(brokers, 'brokers drain 11 --wait')['brokers']] == [0, 2, 2]
+
+
+def test_a_plan_leaves_room_for_the_journal_of_an_empty_disk(cluster, new_disk):
+    """The replica would just fit on broker 12, were it not for the journal that it brings along."""
+    brokers = start(cluster, new_disk(200), new_disk(40), new_disk(200, 60))
+    fill(brokers, 't', [[11]] * 2, [20] * 2)
+    assert [row['replicas_after'] for row in ask(brokers, 'brokers drain 11 --wait')['brokers']] == [0, 0, 2]
 
 
 def test_a_copied_disk_under_another_id_is_named(cluster):

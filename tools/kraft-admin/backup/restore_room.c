@@ -64,11 +64,10 @@ static void add_held(struct arena *arena, struct disk *disk, const log_dir *dir)
     }
 }
 
-// What is kept for an undo gives way.
 static void take_space(struct disk *disk, const log_dir *dir)
 {
     disk->size = bounded(dir->total_bytes);
-    disk->free = bounded(dir->usable_bytes) + bounded(kp_tag_get_kept_bytes(&dir->unknown_tags).evictable);
+    disk->free = bounded(inventory_dir_room(dir));
 }
 
 // False: a directory does not know its space.

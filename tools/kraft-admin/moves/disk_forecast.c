@@ -46,9 +46,11 @@ static void add_dir(struct disk_forecast *f, int32_t index)
         *disk = (struct forecast_disk){.path = dir->log_dir,
                                        .fill_percent = kp_tag_get_fill_percent(&dir->unknown_tags),
                                        .capacity = dir->total_bytes};
-        int64_t usable = dir->usable_bytes + kp_tag_get_kept_bytes(&dir->unknown_tags).evictable;
+        int64_t usable = inventory_dir_room(dir);
         disk->used = disk->used_after = dir->total_bytes - usable;
         disk->room = disk_room_for_moves(disk->capacity, usable, disk->fill_percent);
+    } else {
+        disk->room -= kp_tag_get_journal_bytes(&dir->unknown_tags).due;
     }
     disk->takes_replicas |= !dir->is_cordoned;
     f->of_dir[index] = disk;

@@ -261,6 +261,15 @@ struct admin_result inventory_read_last_known(struct admin *a, struct admin_pati
     return ADMIN_SUCCESS;
 }
 
+// What is kept for an undo gives way, and the first replica brings a journal along.
+int64_t inventory_dir_room(const log_dir *dir)
+{
+    int64_t usable = dir->usable_bytes < INT64_MAX / 2 ? dir->usable_bytes : INT64_MAX / 2;
+    int64_t room = usable + kp_tag_get_kept_bytes(&dir->unknown_tags).evictable;
+    int64_t journal = kp_tag_get_journal_bytes(&dir->unknown_tags).due;
+    return room > journal ? room - journal : 0;
+}
+
 static bool takes_replicas(const log_dir *dir)
 {
     return dir->usable_bytes >= 0 && !dir->is_cordoned;

@@ -63,6 +63,8 @@ const char *inventory_broker_state(const struct inventory_broker *b);
 // The same for people: "down" in place of "fenced", which scripts expect in the JSON's `state`, and
 // "demoted".
 const char *inventory_broker_status(const struct inventory_broker *b);
+// The free bytes on which a plan may count, of a directory that knows its space.
+int64_t inventory_dir_room(const struct kp_describe_log_dirs_response_describe_log_dirs_result *dir);
 // Of a log directory without an error: missing, cordoned, replaced or online.
 const char *inventory_dir_state(const struct kp_describe_log_dirs_response_describe_log_dirs_result *dir);
 // min.insync.replicas as it takes effect: at most the number of replicas.

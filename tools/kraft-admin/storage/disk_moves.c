@@ -11,6 +11,7 @@
 #include "core/protocol/gen/describe_log_dirs_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/session/group_client.h"
+#include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/storage/log_dirs_aside.h"
 #include "tools/kraft-admin/text/progress.h"
 #include "tools/kraft-admin/text/units.h"
@@ -83,11 +84,8 @@ struct admin_result disks_read(struct admin *a, broker_id broker, struct disks *
             arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(dir->log_dir)),
             dir->error_code == KE_NONE,
             dir->is_cordoned,
-            dir->usable_bytes < 0
-                ? INT64_MAX
-                : disk_room_for_moves(dir->total_bytes,
-                                      dir->usable_bytes + kp_tag_get_kept_bytes(&dir->unknown_tags).evictable,
-                                      percent),
+            dir->usable_bytes < 0 ? INT64_MAX
+                                  : disk_room_for_moves(dir->total_bytes, inventory_dir_room(dir), percent),
             percent,
             kp_tag_has(&dir->unknown_tags, KP_TAG_DIR_LACKS_ROOM)};
         add_logs(a, out, dir, &out->items[out->count++], false);

@@ -176,7 +176,7 @@ static void add_dir(struct admin *a, const struct kp_describe_log_dirs_response_
                                           status, "uncleanable", uncleanable_of(d, broker), "largest_topics",
                                           admin_text(slice_str(largest_topics_text(&top, &a->arena)))));
     json_t *row = json_array_get(rows, json_array_size(rows) - 1);
-    int64_t journal_bytes = kp_tag_get_journal_bytes(&d->unknown_tags);
+    int64_t journal_bytes = kp_tag_get_journal_bytes(&d->unknown_tags).taken;
     json_object_set_new(row, "free_bytes", json_integer(d->usable_bytes));
     json_object_set_new(row, "journal_bytes", journal_bytes >= 0 ? json_integer(journal_bytes) : json_null());
 }

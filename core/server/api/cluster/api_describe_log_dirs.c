@@ -148,7 +148,9 @@ static void answer_dir(struct finding *f, struct broker *b, unsigned index, dir_
     a->is_cordoned = replica_manager_dir_is_cordoned(b->replicas, index);
     uint64_t journal_used, journal_bytes;
     log_journal_fill(dir, &journal_used, &journal_bytes);
-    kp_tag_add_journal_bytes(&a->unknown_tags, journal_bytes, &f->rq->arena);
+    struct kp_journal_bytes journal = {(int64_t)journal_bytes,
+                                       (int64_t)log_journal_due_bytes(dir, b->settings.journal_bytes)};
+    kp_tag_add_journal_bytes(&a->unknown_tags, journal, &f->rq->arena);
     bool is_mounted = log_dir_is_mounted(dir);
     if (!is_mounted) {
         kp_tag_add_flag(&a->unknown_tags, KP_TAG_DIR_MISSING, &f->rq->arena);
