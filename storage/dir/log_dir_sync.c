@@ -18,6 +18,8 @@ struct flushes {
 static int flush_log(struct partition_log *log, struct errmsg *msg)
 {
     int rc = plog_flush_all(log, msg);
+    if (rc == ERR_NOSPACE && plog_durable_offset(log) >= plog_end_offset(log)) // retention must get to run
+        rc = 0;
     return rc ? rc : plog__sync_recovered_names(log, NULL, msg); // a log without segments is never flushed
 }
 

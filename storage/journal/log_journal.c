@@ -267,7 +267,7 @@ void log_journal__segments_synced(struct partition_log *log, struct journaled_of
     log_synced__note(log);
 }
 
-// The fallback is a sync of the file system, which needs no descriptor and takes any number of segments.
+// The fallback is a sync of the file system, which needs no descriptor.
 int log_journal__flush(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
 {
     int rc = log_journal_is_needed_by(log) ? plog__flush_all(log, lock, msg) : 0;

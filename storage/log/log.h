@@ -385,7 +385,7 @@ struct plog_changes {
 };
 enum plog_flush_scope {
     PLOG_FLUSH_WHOLE,
-    PLOG_FLUSH_SEGMENTS, // the side files lack room: it raises the durable offset, and ends with ERR_NOSPACE
+    PLOG_FLUSH_SEGMENTS, // the side files lack room: only the durable offset rises. ERR_NOSPACE at the end
 };
 struct plog_flush {
     struct partition_log *log;
@@ -397,6 +397,7 @@ struct plog_flush {
     bool sync_own_name;          // the log directory is synced after `sync_dir`
     char *sync_dir;              // directory to sync as well; NULL none
     unsigned through;            // segments that it covers, from the first on
+    unsigned segments;           // of the log at the begin
     log_offset active;           // base of the active segment then
     uint64_t size;               // bytes of the active segment at the begin
     uint64_t journal;            // the journal's position at the begin

@@ -9,7 +9,7 @@
 //
 // A full disk may have no room for the side files. A follower that could not make its records durable would
 // never fetch the log start that makes room, and the journal could not give up its own. So such a flush still
-// syncs the segments. The recovery point stays, since a recovery must rebuild the side files, but the records
+// syncs all else. The recovery point stays, since a recovery must rebuild the side files, but the records
 // are as durable as those in the journal.
 #include <limits.h>
 #include "core/base/mem.h"
@@ -68,7 +68,7 @@ static int take_segment(struct partition_log *log, struct plog_flush *f, const s
         rc = segment_open(s, at, 0, &f->files[f->count], NULL);
         f->count += rc == 0;
     }
-    unsigned sides = f->scope == PLOG_FLUSH_WHOLE ? segment_unsynced_sides(s) : 0;
+    unsigned sides = segment_unsynced_sides(s);
     for (int k = LAYOUT_INDEX; k <= LAYOUT_TXNINDEX && rc == 0; k++)
         if (sides & (unsigned)SIDE_INDEX << (k - LAYOUT_INDEX))
             rc = take_side(f, at, s->base, (enum layout_kind)k);
@@ -147,12 +147,11 @@ static bool begin(struct partition_log *log, unsigned stop, struct plog_flush *f
     if (f->result == 0 && f->changes.metadata)
         f->result = take_named(f, &at, PARTITION_METADATA_NAME);
     f->up_to = plog__load(&log->end);
-    unsigned files_per_segment = f->scope == PLOG_FLUSH_WHOLE ? FILES_PER_SEGMENT : 1;
-    f->through = l->count;
+    f->through = f->segments = l->count;
     for (unsigned i = 0; i < l->count && f->result == 0; i++) {
         if (!segment_dirty(l->segments[i]))
             continue;
-        if (i >= stop || f->count + files_per_segment > PLOG_FLUSH_FILES) { // the rest is for the next time
+        if (i >= stop || f->count + FILES_PER_SEGMENT > PLOG_FLUSH_FILES) { // the rest is for the next time
             f->up_to = l->segments[i]->base;
             f->through = i;
             break;
@@ -251,13 +250,19 @@ static void raise_recovery_point(struct partition_log *log, log_offset to)
         log->loaded->unflushed_since = -1;
 }
 
-static struct journaled_offsets end_of(const struct plog_flush *f)
+static void note_durable(const struct plog_flush *f)
 {
+    if (f->scope == PLOG_FLUSH_WHOLE) {
+        raise_recovery_point(f->log, f->up_to);
+        log_journal__flushed(f->log, f->journal, f->covers_journal);
+        return;
+    }
     bool is_in_active = f->up_to > f->active;
-    return (struct journaled_offsets){.end = f->up_to,
-                                      .written = f->up_to,
-                                      .segment = is_in_active ? f->active : f->up_to,
-                                      .pos = is_in_active ? f->size : 0};
+    log_journal__segments_synced(f->log,
+                                 (struct journaled_offsets){.end = f->up_to,
+                                                            .written = f->up_to,
+                                                            .segment = is_in_active ? f->active : f->up_to,
+                                                            .pos = is_in_active ? f->size : 0});
 }
 
 int plog_flush_end(struct plog_flush *f, struct errmsg *msg)
@@ -271,11 +276,6 @@ int plog_flush_end(struct plog_flush *f, struct errmsg *msg)
     if (rc == 0 && log_dir__has_failed(log->dir))
         rc = ERR_IO;
     bool same = l && l->generation == f->generation;
-    if (rc == 0 && f->scope == PLOG_FLUSH_SEGMENTS) {
-        if (same)
-            log_journal__segments_synced(log, end_of(f));
-        rc = ERR_NOSPACE;
-    }
     if (rc == 0)
         note_changes_synced(log, &f->changes, f->sync_dir != NULL);
     if (rc == 0 && same) {
@@ -288,9 +288,10 @@ int plog_flush_end(struct plog_flush *f, struct errmsg *msg)
             if (!was_active || i + 1 == l->count)
                 s->sides_unsynced = s->sides_marked = 0;
         }
-        raise_recovery_point(log, f->up_to);
-        log_journal__flushed(log, f->journal, f->covers_journal);
+        note_durable(f);
     }
+    if (rc == 0 && f->scope == PLOG_FLUSH_SEGMENTS && (!same || f->through == f->segments))
+        rc = ERR_NOSPACE; // only now, so that the caller goes on to the last segment
     mem_free(f->sync_dir);
     f->sync_dir = NULL;
     f->count = 0;

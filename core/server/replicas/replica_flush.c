@@ -97,6 +97,8 @@ static int16_t flush(struct partition *p, bool rolled_only, struct wake_list *wl
         disk_stats_sync_end(p->env, p->dir, began);
         mutex_lock(&p->lock);
         err = plog_flush_end(&f, NULL);
+        if (err == ERR_NOSPACE && f.result == 0) // only side files are missing, and no write waits for those
+            err = 0;
     }
     bool is_due = end_flush_locked(p, err, wl);
     mutex_unlock(&p->lock);

@@ -152,13 +152,18 @@ static void it_continues_a_log_whose_flush_had_no_room(void **unused)
     for (uint64_t seed = 0; seed < 20; seed++) {
         assert_int_equal(begin(NULL), 0);
         append_synced(1);
+        for (uint64_t rolls = 0; rolls < seed; rolls++) { // soon more files than one flush takes
+            store_fill(&s, t, 1, 1);
+            assert_int_equal(plog_roll(t, s.now, NULL), 0);
+        }
         store_fill(&s, t, 2, 1);
         vfs_faulty_set_capacity(s.disk, 1);
         assert_int_equal(plog_flush_all(t, NULL), ERR_NOSPACE);
         assert_false(log_journal_is_needed_by(t));
+        assert_int_equal(plog_durable_offset(t), plog_end_offset(t));
         vfs_faulty_set_capacity(s.disk, 0);
         append_synced(2);
-        cut_power_and_expect(seed, 5);
+        cut_power_and_expect(seed, 5 + (log_offset)seed);
         (void)end(NULL);
     }
 }

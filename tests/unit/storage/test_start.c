@@ -482,6 +482,30 @@ static void without_syncfs_each_log_is_synced_on_a_thread(void **unused)
     }
 }
 
+static void without_syncfs_a_start_needs_no_room_for_side_files(void **unused)
+{
+    begin_empty(1, 1);
+    append_synced(ACKED);
+    cut_power_after_write_back();
+    struct vfs *fs = vfs_faulty_fs(s.disk);
+    const struct vfs_ops *trusted = fs->ops;
+    struct vfs_ops ops = *trusted;
+    ops.sync_fs_since = refuse_sync_fs;
+    ops.sync_fs = sync_nothing;
+    fs->ops = &ops;
+    store_open_dir(&s);
+    logs[0] = store_reopen(&s, topic_of(0), false, &reports[0]);
+    vfs_faulty_set_capacity(s.disk, 1);
+    assert_int_equal(journal_replay(s.dir, &replayed, NULL), 0);
+    assert_int_equal(plog_recovery_point(logs[0]), 0);
+    cut_power();
+    vfs_faulty_set_capacity(s.disk, 0);
+    fs->ops = trusted;
+    start();
+    assert_calm(ACKED);
+    end();
+}
+
 // ---- a follower's truncation ------------------------------------------------------------------------------
 // The logs have uncommitted batches, which the sync checkpoint or both checkpoints count as synced.
 static uint64_t syncs_to_prepare_truncations(unsigned n, bool is_checkpointed)
@@ -556,6 +580,7 @@ TEST_GROUP("start")
         cmocka_unit_test(bytes_that_no_power_cut_leaves_are_reported_unless_the_journal_has_them),
         cmocka_unit_test(whole_batches_that_the_journal_lacks_are_kept),
         cmocka_unit_test(without_syncfs_each_log_is_synced_on_a_thread),
+        cmocka_unit_test(without_syncfs_a_start_needs_no_room_for_side_files),
         cmocka_unit_test(announced_truncations_share_their_syncs_and_are_no_loss),
         cmocka_unit_test(a_full_disk_holds_up_no_truncation),
         cmocka_unit_test(a_log_that_leads_instead_of_truncating_still_notices_a_loss),
