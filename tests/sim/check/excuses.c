@@ -101,6 +101,16 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .ends = "when the batch is deleted",
             .row = "Damage [looks like valid data]",
         },
+    [EXCUSE_FOREIGN_BLOCK] =
+        {
+            .name = "foreign-block",
+            .cause =
+                "a segment's last block is replaced by one of another log with the expected offsets, and the "
+                "log's file `checksums` is damaged before the repair",
+            .scope = "all that follows",
+            .ends = "it ends the run",
+            .row = "Damage [looks like valid data]",
+        },
     [EXCUSE_DELETION_UNDONE] =
         {
             .name = "deletion-undone",

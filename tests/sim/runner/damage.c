@@ -25,6 +25,9 @@
 #define BLOCK_BYTES 4096U
 
 // A file that an event has chosen.
+// Whether a broker takes a block of another log for its own.
+enum block_passes { PASSES_NEVER, PASSES_IF_UNSYNCED, PASSES_ALWAYS };
+
 struct run_damage {
     struct run_damage *next;
     const struct plan_event *event;
@@ -39,6 +42,7 @@ struct run_damage {
     bool ends_file;   // the damaged bytes reach past the end of the file
     log_offset first; // first and last offset that it made unreadable; -1: none
     log_offset last;
+    enum block_passes passes;           // of a foreign block
     bool looks_restored;                // until its broker has adopted the log, and that is decided
     bool was_adopted;                   // the broker has said so
     bool was_healed;                    // when it was last looked at
@@ -304,9 +308,17 @@ static void draw_foreign_block(struct run *r, const struct run_damage *d, uint8_
     memcpy(block, file.data + from, file.len - from < BLOCK_BYTES ? file.len - from : BLOCK_BYTES);
 }
 
-// Whether the block at `pos` is one that docs/internals/storage.md lists as passing for valid data.
-static bool passes_for_own(struct run *r, const struct run_damage *d, struct slice file, size_t pos,
-                           const uint8_t block[BLOCK_BYTES])
+// Without its file `checksums`, a load does not know that the segment was synced.
+static bool seems_unsynced(const struct run *r, const struct run_damage *d)
+{
+    char list[PATH_BYTES];
+    (void)snprintf(list, sizeof list, "%.*s/checksums", (int)(strrchr(d->path, '/') - d->path), d->path);
+    return d->unsynced || was_damaged(r, d, list);
+}
+
+// When the block at `pos` is one that docs/internals/storage.md lists as passing for valid data.
+static enum block_passes passes_for_own(struct run *r, const struct run_damage *d, struct slice file,
+                                        size_t pos, const uint8_t block[BLOCK_BYTES])
 {
     const uint8_t *own = NULL;
     log_offset expected = layout_parse(strrchr(d->path, '/') + 1).offset;
@@ -315,7 +327,7 @@ static bool passes_for_own(struct run *r, const struct run_damage *d, struct sli
         own = it.batch;
     }
     if (own != file.data + pos)
-        return false;
+        return PASSES_NEVER;
     size_t rest = file.len - pos, replaced = rest < BLOCK_BYTES ? rest : BLOCK_BYTES, intact = 0;
     uint8_t *bytes = mem_dup(own, rest);
     memcpy(bytes, block, replaced);
@@ -325,14 +337,13 @@ static bool passes_for_own(struct run *r, const struct run_damage *d, struct sli
     mem_free(bytes);
     log_offset gap = intact > 0 ? batch_base_offset(block) - expected : -1;
     if (gap < 0 || (gap > 0 && !sim_topic_is_compacted(&r->sim, d->partition->topic)))
-        return false;
-    char list[PATH_BYTES]; // without it, a load does not know that the file was synced
-    (void)snprintf(list, sizeof list, "%.*s/checksums", (int)(strrchr(d->path, '/') - d->path), d->path);
-    bool seems_unsynced = d->unsynced || was_damaged(r, d, list);
-    return intact >= replaced || (seems_unsynced && (rest <= BLOCK_BYTES || block[BLOCK_BYTES - 1] == 0));
+        return PASSES_NEVER;
+    if (intact >= replaced)
+        return PASSES_ALWAYS;
+    return rest <= BLOCK_BYTES || block[BLOCK_BYTES - 1] == 0 ? PASSES_IF_UNSYNCED : PASSES_NEVER;
 }
 
-static void spoil_block(struct run *r, const struct run_damage *d, size_t pos)
+static void spoil_block(struct run *r, struct run_damage *d, size_t pos)
 {
     struct vfs_faulty *disk = world_host_disk(d->node->host);
     uint8_t block[BLOCK_BYTES] = {0};
@@ -340,9 +351,12 @@ static void spoil_block(struct run *r, const struct run_damage *d, size_t pos)
         block[i] = (uint8_t)plan_between(&r->random, 0, UINT8_MAX);
     if (d->event->a == PLAN_DAMAGE_FOREIGN)
         draw_foreign_block(r, d, block);
-    if (d->event->a == PLAN_DAMAGE_FOREIGN && d->first >= 0 &&
-        passes_for_own(r, d, vfs_faulty_peek(disk, d->path, false), pos, block))
+    if (d->event->a == PLAN_DAMAGE_FOREIGN && d->first >= 0)
+        d->passes = passes_for_own(r, d, vfs_faulty_peek(disk, d->path, false), pos, block);
+    if (d->passes == PASSES_ALWAYS || (d->passes == PASSES_IF_UNSYNCED && seems_unsynced(r, d))) {
         memset(block, 0, sizeof block);
+        d->passes = PASSES_NEVER;
+    }
     if (d->event->a == PLAN_DAMAGE_UNREADABLE)
         (void)vfs_faulty_lose_block(disk, d->path, pos);
     else if (d->event->a == PLAN_DAMAGE_FOREIGN)
@@ -521,6 +535,14 @@ bool run_damage_explains_possible_loss(struct run *r, const struct sim_note *lin
     for (const struct run_damage *d = r->damages; d; d = d->next)
         if (d->node == line->node && first_unhealed(r, d) >= 0 &&
             sim_ledger_is_named(d->partition, line->text))
+            return true;
+    return false;
+}
+
+bool run_damage_passes_for_valid(struct run *r)
+{
+    for (const struct run_damage *d = r->damages; d; d = d->next)
+        if (d->passes == PASSES_IF_UNSYNCED && seems_unsynced(r, d) && first_unhealed(r, d) >= 0)
             return true;
     return false;
 }

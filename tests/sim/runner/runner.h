@@ -284,6 +284,8 @@ void run_damage_tick(struct run *r);                                 // now and 
 // Whether the line names a log of its node that still has a damaged batch.
 bool run_damage_explains_possible_loss(struct run *r, const struct sim_note *line);
 bool run_damage_has_taken_epochs(struct run *r, const struct sim_node *n, const struct ledger_partition *p);
+// Whether a block of another log has come to look right, because the log's checksums were damaged later.
+bool run_damage_passes_for_valid(struct run *r);
 // Healed ones count too.
 bool run_damage_has_hit_batches(const struct run *r, const struct sim_node *n,
                                 const struct ledger_partition *p);

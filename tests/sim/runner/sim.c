@@ -218,6 +218,8 @@ static void on_tick(struct run *r, void *data, uint64_t number)
     if (r->sim.plan->uneven && sim_uneven_edit_applies(sim_committed(&r->sim)) &&
         sim_excused(&r->sim, EXCUSE_ONLY_EDITED_FILES))
         end_early(r);
+    if (run_damage_passes_for_valid(r) && sim_excused(&r->sim, EXCUSE_FOREIGN_BLOCK))
+        end_early(r);
     run_service_tick(r);
     run_slow_tick(r);
     run_mild_tick(r);
@@ -473,7 +475,7 @@ static void put_result(struct run *r)
 {
     struct sim *s = &r->sim;
     struct sim_result *result = &r->report->result;
-    result->tally = s->tally;
+    result->tally = (s->site ? s->peer : s)->tally; // either site may end a run
     result->steps = s->step;
     result->virtual_ms = run_now_ms(r);
     result->trace_hash = world_trace_hash(s->world);
