@@ -220,14 +220,17 @@ static void mark_logs(const struct crash *x, struct record_list *records)
 }
 
 // An only replica has no rival, so no election finds what it may have lost. If its broker was seen to stop in
-// order, a durability flag without the clean mark may be that of a snapshot, and leaves a possible loss.
-static void note_only_replicas(const struct crash *x, struct record_list *records)
+// order, a durability flag on a disk that knows nothing of that stop may be that of a snapshot, and leaves a
+// possible loss.
+static void note_only_replicas(const struct crash *x, const struct kp_broker_registration_request *in,
+                               struct record_list *records)
 {
-    bool has_stopped = x->old && x->old->fence_reason == FENCE_SHUTDOWN;
+    bool may_be_snapshot = x->old && x->old->fence_reason == FENCE_SHUTDOWN &&
+                           !kp_tag_has(&in->unknown_tags, KP_TAG_HAD_BEGUN_STOP);
     for (struct image_walk w = {0}; walk_next(x->c, IMAGE_SET_REPLICA, x->broker, &w, records);) {
         struct uuid dir = partition_directory_of(w.partition, x->broker);
         if (w.partition->replicas_count > 1 || !may_lack_records(&x->marks, dir, last_writer_of(x->old)) ||
-            (has_valid_flag(x, &w) && !has_stopped))
+            (has_valid_flag(x, &w) && !may_be_snapshot))
             continue;
         struct record_loss loss = controller__loss(
             w.topic, w.index, has_old_copy(x, &w) ? LOSS_LOG_LOST : LOSS_UNCLEAN_SHUTDOWN, x->broker);
@@ -270,7 +273,7 @@ void predecessor_retire(struct controller *c, const struct kp_broker_registratio
         controller__staged(c, &stage, records);
         mark_logs(&x, records);
         if (in->previous_broker_epoch < x.previous)
-            note_only_replicas(&x, records);
+            note_only_replicas(&x, in, records);
     }
     controller__stage_end(c, &stage);
     hmap_fini(&x.flagged);

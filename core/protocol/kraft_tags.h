@@ -247,6 +247,9 @@ void kp_tag_add_synced_logs(struct kp_unknown_tags *tags, const struct kp_synced
                             struct arena *arena);
 bool kp_tag_next_synced_log(struct slice *rest, struct kp_synced_log *out);
 
+// Registration request, without a value: the disks of those logs had seen the beginning of an orderly stop.
+#define KP_TAG_HAD_BEGUN_STOP 10061
+
 // Registration response: the controller's defaults for topics. The reader returns false if they are not told.
 #define KP_TAG_TOPIC_DEFAULTS 10001
 struct kp_topic_defaults {

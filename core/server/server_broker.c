@@ -643,13 +643,17 @@ static void tag_synced_logs(void *data, struct kp_unknown_tags *tags, struct are
     if (server_previous_epoch(s) >= 0) // that proves as much for all logs
         return;
     struct synced_logs list = {0};
+    bool had_begun_stop = true;
     for (uint32_t i = 0; i < s->config->log_dirs_count; i++) {
         if (!replica_manager_dir_is_online(s->broker.replicas, i))
             continue;
         struct log_dir *d = replica_manager_dir(s->broker.replicas, i);
         list.flag_epoch = log_synced_flag_epoch(d);
         log_synced_each_kept(d, add_synced_log, &list);
+        had_begun_stop &= list.flag_epoch < 0 || log_synced_had_begun_stop(d);
     }
+    if (had_begun_stop && list.count > 0)
+        kp_tag_add_flag(tags, KP_TAG_HAD_BEGUN_STOP, arena);
     kp_tag_add_synced_logs(tags, list.items, list.count, arena);
     mem_free(list.items);
 }
@@ -747,8 +751,10 @@ void server_broker_stop(struct server *s)
     if (!s->leaving) {
         s->leaving = true;
         server_copies_end_waiting(s->copies);
-        if (s->lifecycle)
+        if (s->lifecycle) {
+            replica_manager_note_stop(s->broker.replicas);
             broker_lifecycle_shut_down(s->lifecycle);
+        }
         return;
     }
     close_lines(s);

@@ -170,6 +170,7 @@ bool log_dir_is_full(const struct log_dir *d)
 
 void log_dir__note_full(struct log_dir *d)
 {
+    log_dir__forget_room(d);
     if (atomic_exchange(&d->full, LOG_DIR_FULL_REVIEWS) == 0 && d->space_changed)
         d->space_changed(d->data, d);
 }
@@ -184,6 +185,15 @@ void log_dir_review_space(struct log_dir *d)
         log_dir__note_full(d);
     else if (atomic_compare_exchange_strong(&d->full, &left, left - 1) && left == 1 && d->space_changed)
         d->space_changed(d->data, d);
+}
+
+// Another program may have filled the disk since the room was measured. Appends that went on by that measure
+// would use up what the journal or a deletion has freed for the metadata log.
+void log_dir__forget_room(struct log_dir *d)
+{
+    atomic_store_explicit(&d->room, 0, memory_order_relaxed);
+    for (unsigned i = 0; i < THREAD_SLOTS; i++)
+        atomic_store_explicit(&d->room_taken[i].value, 0, memory_order_relaxed);
 }
 
 // Room is taken in lumps, so that small appends on different loops write no common counter.
@@ -202,8 +212,7 @@ bool log_dir__has_room(struct log_dir *d, uint64_t bytes)
 {
     if (!d->keep_free_bytes || take_room(d, (int64_t)bytes))
         return true;
-    for (unsigned i = 0; i < THREAD_SLOTS; i++) // the disk may have filled since these lumps were taken
-        atomic_store_explicit(&d->room_taken[i].value, 0, memory_order_relaxed);
+    log_dir__forget_room(d);
     uint64_t available = 0, total = 0, room = 0;
     bool known = log_dir_space(d, &available, &total) == 0;
     if (known)

@@ -132,6 +132,7 @@ void log_dir__end_failed_sync(struct log_dir *d);
 void log_dir__note_full(struct log_dir *d);
 // May `bytes` be appended? Asks the file system now and then, more often the fuller it is. Any thread.
 bool log_dir__has_room(struct log_dir *d, uint64_t bytes);
+void log_dir__forget_room(struct log_dir *d);  // the next append measures the disk again
 bool log_dir__give_reserve(struct log_dir *d); // unlinks the reserve file; false: there is none (left)
 void log_dir__touch(struct log_dir *d, bool watermark_only); // a checkpointed value has changed
 // What is known of a partition; NULL-named where nothing is. `name` is not to be freed.

@@ -5,7 +5,7 @@
 //    0  16  key: XXH3-128 of topic id, partition and topic name. In the first slot it is 1, and was 0 in
 //           release 0.4.0, which thus trusts no flag that depends on a journal it does not read
 //   16   8  the recovery point; in the first slot, the broker epoch that the flags stand for
-//   24   4  the durability flag: 1 or 0
+//   24   4  the durability flag: 1 or 0; in the first slot, whether that registration had begun to stop
 //   28   4  CRC-32C of the bytes before it
 // The journal's slot has its salt and last invalidation as the key, then its head and the number 2.
 #include "storage/dir/log_synced.h"
@@ -49,6 +49,7 @@ struct synced_file {
     struct synced_entry *free;
     uint64_t size;                     // with the slots that were handed out
     broker_epoch flag_epoch;           // as found at the start; -1 none, or the flags are distrusted
+    bool had_begun_stop;               // as found at the start
     bool has_broken_epoch;             // the first slot still has the epoch of distrusted flags
     _Atomic broker_epoch epoch;        // for the first slot; -1 none yet
     _Atomic broker_epoch epoch_synced; // in that slot, by this process; -1 none
@@ -187,8 +188,10 @@ static void take_slots(struct synced_file *f, uint8_t *bytes, size_t len)
 {
     struct uuid key;
     struct slot_value value;
-    if (decode(bytes, &key, &value) && uuid_is_reserved(key))
+    if (decode(bytes, &key, &value) && uuid_is_reserved(key)) {
         f->flag_epoch = value.number;
+        f->had_begun_stop = value.flag;
+    }
     for (; f->size + SLOT_BYTES <= len; f->size += SLOT_BYTES) {
         uint8_t *slot = bytes + f->size;
         bool is_intact = decode(slot, &key, &value);
@@ -407,6 +410,22 @@ void log_synced_set_epoch(struct log_dir *d, broker_epoch epoch)
 broker_epoch log_synced_flag_epoch(const struct log_dir *d)
 {
     return d->synced->flag_epoch;
+}
+
+void log_synced_note_stop(struct log_dir *d)
+{
+    struct synced_file *f = d->synced;
+    mutex_lock(&f->syncing);
+    broker_epoch epoch = atomic_load(&f->epoch_synced);
+    if (epoch >= 0 && !log_dir_is_offline(d))
+        (void)write_entry(d, FIRST_SLOT, (struct slot_value){.number = epoch, .flag = true});
+    mutex_unlock(&f->syncing);
+    (void)log_synced_sync(d, NULL); // a failure takes the directory offline
+}
+
+bool log_synced_had_begun_stop(const struct log_dir *d)
+{
+    return d->synced->had_begun_stop;
 }
 
 void log_synced__distrust_flags(struct log_dir *d)

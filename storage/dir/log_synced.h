@@ -35,6 +35,11 @@ void log_synced_follows(struct partition_log *log);
 void log_synced_drop_unknown(struct log_dir *d);
 // The registration that the durability flags of the last process stood for; -1 none.
 broker_epoch log_synced_flag_epoch(const struct log_dir *d);
+// A controller that has seen a broker stop takes a disk without the clean mark for a snapshot from before the
+// stop. But the power may have failed during the stop, which costs no synced record. So a stop first leaves a
+// note, which no earlier snapshot has. Slow.
+void log_synced_note_stop(struct log_dir *d);
+bool log_synced_had_begun_stop(const struct log_dir *d); // the registration of log_synced_flag_epoch
 // Whether the last process set the log's durability flag, and recovery found nothing against it.
 bool log_synced_has_valid_flag(const struct partition_log *log);
 // Calls `each` for those logs, under the directory's mutex. One without files is named as in log_digest.h.

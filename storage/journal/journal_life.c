@@ -141,6 +141,7 @@ void log_journal_drain(struct log_dir *d)
 {
     MUST(log_journal_state(d) == JOURNAL_OPEN);
     atomic_store(&journal_of(d)->state, JOURNAL_DRAINING);
+    log_dir__forget_room(d);
 }
 
 bool log_journal_check_file(struct log_dir *d)

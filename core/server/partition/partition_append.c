@@ -167,6 +167,10 @@ static bool check_against_log(struct stretch *s, struct producer_states *states,
     }
     if (verdict == PRODUCER_DUPLICATE) {
         answer_duplicate(s, e, &dup);
+    } else if (verdict == PRODUCER_OUT_OF_ORDER && log_dir_is_full(plog_dir(s->p->log))) {
+        // The full disk has made the gap. Told of a gap, librdkafka takes a new epoch and sends all that is
+        // unacknowledged again, so the batches that are already stored would be stored twice.
+        fail(s->p, e, KE_KAFKA_STORAGE_ERROR);
     } else {
         fail(s->p, e, (int16_t)error_map_producer(verdict));
     }

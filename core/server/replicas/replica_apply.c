@@ -160,7 +160,8 @@ static leader_epoch whole_since(const struct image_partition *p)
 void replica_postpone(struct replica_manager *m, const struct delta_partition *d)
 {
     struct postponed_replica *u = mem_alloc(sizeof *u);
-    *u = (struct postponed_replica){.topic_id = topic_id(d->topic), .index = d->index};
+    *u = (struct postponed_replica){
+        .topic_id = topic_id(d->topic), .index = d->index, .is_new = m->seen_image && d->before == NULL};
     list_add_tail(&m->postponed, &u->link);
     atomic_store(&m->retry_at, node_clock(m->env->node) + RETRY_US);
 }
@@ -238,6 +239,7 @@ static void create_postponed(struct applying *a, const struct postponed_replica 
     }
     struct delta_partition d = {image_topic(a->image, u->topic_id), u->index, assigned, assigned};
     replica_dismiss(a, &d, NULL);
+    d.before = u->is_new ? NULL : assigned;
     if (!a->abandoned) {
         follow(a, &d);
     }

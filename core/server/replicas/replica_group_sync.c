@@ -12,6 +12,7 @@
 #include "core/config/pools.h"
 #include "core/server/replicas/disk_stats.h"
 #include "core/server/replicas/replica_internal.h"
+#include "storage/dir/log_synced.h"
 #include "storage/journal/journal_pace.h"
 #include "storage/journal/log_journal.h"
 
@@ -67,6 +68,13 @@ void group_sync_ask(struct group_sync *g, enum group_sync_chore chore)
     mutex_lock(&g->lock);
     g->chores |= chore;
     unlock_and_start(g);
+}
+
+void replica_manager_note_stop(struct replica_manager *m)
+{
+    for (unsigned i = 0; i < m->dirs_count; i++)
+        if (replica_manager_dir_is_online(m, i))
+            group_sync_ask(m->dirs[i].group_sync, GROUP_SYNC_NOTE_STOP);
 }
 
 // ---- the job ----------------------------------------------------------------------------------------------
@@ -130,6 +138,8 @@ static void run_round(struct group_sync *g, struct list *wanted, unsigned chores
     list_init(&r.bypassing);
     if (chores & GROUP_SYNC_CHECK)
         journal_keeper_check(g->keeper);
+    if (chores & GROUP_SYNC_NOTE_STOP)
+        log_synced_note_stop(g->dir);
     bool wants_journal = (chores & GROUP_SYNC_CREATE) != 0;
     for (struct list_node *n; (n = list_pop(wanted)) != NULL;) {
         struct partition *p = LIST_ENTRY(n, struct partition, flush_link);

@@ -58,6 +58,7 @@ struct postponed_replica {
     struct list_node link;
     struct uuid topic_id;
     partition_id index;
+    bool is_new; // this process has seen the partition's creation
 };
 
 struct replica_manager {
@@ -96,9 +97,10 @@ struct replica_manager {
 
 // ---- replica_group_sync.c ----
 enum group_sync_chore {
-    GROUP_SYNC_CREATE = 1, // journal_keeper_want
-    GROUP_SYNC_REVIEW = 2, // journal_keeper_review
-    GROUP_SYNC_CHECK = 4   // journal_keeper_check
+    GROUP_SYNC_CREATE = 1,   // journal_keeper_want
+    GROUP_SYNC_REVIEW = 2,   // journal_keeper_review
+    GROUP_SYNC_CHECK = 4,    // journal_keeper_check
+    GROUP_SYNC_NOTE_STOP = 8 // log_synced_note_stop
 };
 struct group_sync *group_sync_create(struct replica_manager *m, struct log_dir *dir, struct flusher *flusher);
 void group_sync_destroy(struct group_sync *c); // after the pools have stopped; NULL allowed

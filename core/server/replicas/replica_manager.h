@@ -52,6 +52,7 @@ struct log_dir *replica_manager_dir(const struct replica_manager *m,
                                     unsigned index); // NULL: could not be opened
 bool replica_manager_lacks_descriptors(const struct replica_manager *m);
 bool replica_manager_dir_is_online(const struct replica_manager *m, unsigned index);
+void replica_manager_note_stop(struct replica_manager *m); // log_synced_note_stop, in the background
 bool replica_manager_dir_is_cordoned(const struct replica_manager *m, unsigned index);
 const char *replica_manager_dir_path(const struct replica_manager *m, unsigned index); // as clients name it
 int replica_manager_dir_named(const struct replica_manager *m, struct slice path);     // its index; -1 none

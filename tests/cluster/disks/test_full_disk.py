@@ -16,6 +16,7 @@ import replicated
 import wire
 
 SIZE = 64 << 20
+OUT_OF_ORDER_SEQUENCE_NUMBER = 45
 
 
 def run(*args):
@@ -110,6 +111,29 @@ def assert_all_there(client, topic, start, end):
             pos += 12 + int.from_bytes(records[pos + 8:pos + 12], 'big')
             at += 1
     assert at == end
+
+
+def test_producers_do_not_take_what_the_journal_gives_up(node, disk):
+    """The broker has measured much room before another program fills the disk."""
+    with wire.Client(node.port) as c:
+        assert c.create_topics(['filled'])[0][1] == 0
+        kraft.wait_for('a write', lambda: c.produce('filled', RECORDS)[0] == 0)
+        journal = Path(node.data, 'kraft-journal')
+        kraft.wait_for('the journal', journal.exists)
+        disk.fill(leave=1 << 20)
+        kraft.wait_for('its room', lambda: not journal.exists())
+        assert c.produce('filled', RECORDS)[0] == wire.STORAGE_ERROR
+
+
+def test_a_batch_behind_one_that_found_no_room_is_not_out_of_order(node, disk):
+    """librdkafka would take a new epoch, and send the stored batches that are not yet acknowledged again."""
+    with wire.Client(node.port) as c:
+        assert c.create_topics(['filled'])[0][1] == 0
+        kraft.wait_for('a write', lambda: c.produce('filled', wire.batch(producer=(7, 0, 0)))[0] == 0)
+        assert c.produce('filled', wire.batch(producer=(7, 0, 2)))[0] == OUT_OF_ORDER_SEQUENCE_NUMBER
+        produce_until_full(c, 'filled')
+        assert c.produce('filled', wire.batch([bytes(200_000)], producer=(7, 0, 1)))[0] == wire.STORAGE_ERROR
+        assert c.produce('filled', wire.batch(producer=(7, 0, 2)))[0] == wire.STORAGE_ERROR
 
 
 def test_a_full_disk_refuses_produce_and_serves_the_rest(node, disk):

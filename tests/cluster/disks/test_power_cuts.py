@@ -13,6 +13,7 @@ import kraft
 import pytest
 import quorum
 import replicated
+import wire
 from test_journal import PARTITIONS, SYNCING, cut_power, disk, values  # noqa: F401
 from test_losses import losses, possible_losses
 
@@ -105,3 +106,43 @@ def test_a_power_cut_right_after_the_command_that_creates_a_topic_warns_of_nothi
         kraft.start_all(nodes)
     kraft.admin(nodes[0].address, 'health', '--wait', '90', '--brokers', '3', timeout=120)
     assert possible_losses(nodes[0]) == 0
+
+
+def lone_node(cluster, disk):  # noqa: F811
+    node = cluster.add(1)
+    node.data = os.path.join(disk.path, 'data')
+    node.format(cluster.cluster_id, '--standalone')
+    return node.start()
+
+
+def write_to_all(node, partitions):
+    with wire.Client(node.port) as client:
+        for partition in range(partitions):
+            kraft.wait_for('a write', lambda p=partition: client.produce('t', wire.batch(), p)[0] == 0)
+
+
+def assert_calm_after_a_power_cut(node, disk):  # noqa: F811
+    cut_power(disk, node)
+    node.start()
+    kraft.admin(node.address, 'health', '--wait', '30')
+    assert possible_losses(node) == 0
+
+
+def test_a_power_cut_during_an_orderly_stop_warns_of_nothing(cluster, disk):  # noqa: F811
+    node = lone_node(cluster, disk)
+    kraft.admin(node.address, 'topics', 'create', 't', '-p', '200')
+    write_to_all(node, 200)
+    node.signal(signal.SIGTERM)
+    kraft.wait_for('the fencing', lambda: 'fenced a stopping broker' in node.log_tail(), step=0.001)
+    time.sleep(0.01)  # the controller logs before it commits
+    assert_calm_after_a_power_cut(node, disk)
+
+
+def test_a_power_cut_right_after_a_topic_was_created_again_warns_of_nothing(cluster, disk):  # noqa: F811
+    node = lone_node(cluster, disk)
+    kraft.admin(node.address, 'topics', 'create', 't', '-p', '30')
+    write_to_all(node, 30)
+    kraft.admin(node.address, 'topics', 'delete', 't', '--yes')
+    kraft.admin(node.address, 'topics', 'create', 't', '-p', '30')
+    write_to_all(node, 30)
+    assert_calm_after_a_power_cut(node, disk)

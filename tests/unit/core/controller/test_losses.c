@@ -186,6 +186,25 @@ static void not_if_it_had_synced_them_and_is_no_old_copy(void **state)
     assert_string_equal(listed(), "alone-0 unclean_shutdown 3 -1 -1;");
 }
 
+static void after_an_orderly_stop_its_disk_must_have_seen_that_begin(void **state)
+{
+    cluster_create_on(k, "alone", (int32_t[]){3}, 1);
+    struct uuid topic = topic_id(image_topic_named(k->img, SLICE_LIT("alone")));
+    for (int has_seen = 1; has_seen >= 0; has_seen--) {
+        struct kp_synced_log log = {topic, 0, image_broker(k->img, 3)->epoch};
+        (void)cluster_beat(k, 3, false, true);
+        for (broker_id id = 1; id <= 3; id++)
+            (void)cluster_beat(k, id, false, id == 3);
+        assert_true(image_broker(k->img, 3)->fenced);
+        struct kp_broker_registration_request *in = new_process(3, CRASHED);
+        if (has_seen)
+            kp_tag_add_flag(&in->unknown_tags, KP_TAG_HAD_BEGUN_STOP, &k->arena);
+        kp_tag_add_synced_logs(&in->unknown_tags, &log, 1, &k->arena);
+        join(in);
+        assert_string_equal(listed(), has_seen ? "" : "alone-0 unclean_shutdown 3 -1 -1;");
+    }
+}
+
 static void a_process_that_dies_before_it_learns_its_epoch_loses_nothing(void **state)
 {
     cluster_create_on(k, "alone", (int32_t[]){3}, 1);
@@ -339,6 +358,7 @@ TEST_GROUP("losses")
         BOTH(a_loss_that_another_log_makes_up_for_is_only_possible_after_a_restart),
         BOTH(an_only_replica_may_lose_records_in_a_power_failure),
         BOTH(not_if_it_had_synced_them_and_is_no_old_copy),
+        BOTH(after_an_orderly_stop_its_disk_must_have_seen_that_begin),
         BOTH(a_process_that_dies_before_it_learns_its_epoch_loses_nothing),
         BOTH(so_it_may_in_a_power_failure_between_a_kill_and_its_return),
         BOTH(an_only_replica_loses_records_with_an_old_copy_of_its_disk),
