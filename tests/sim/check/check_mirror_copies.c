@@ -8,6 +8,7 @@
 #include "core/base/assert.h"
 #include "core/metadata/mirror/copied.h"
 #include "core/record/builder.h"
+#include "core/metadata/tier_heads.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/disk_log.h"
 #include "tests/sim/check/mirror_pair.h"
@@ -344,12 +345,22 @@ static bool says(const struct mirror_pair *p, const char *words)
     return memmem(p->state.stop.data, p->state.stop.len, words, strlen(words)) != NULL;
 }
 
+// A failback removes a remote segment whole, so the copy has to fetch the part below the fork again.
+static bool is_trimmed_before_refetch(const struct mirror_pair *p)
+{
+    struct remote_head head;
+    return tier_head_of(sim_committed(p->sim), p->copy->topic_id, p->copy->partition, &head) == 0 &&
+           p->state.cut_epoch >= 0 && head.end < p->state.cut_offset && head.end < p->source->trimmed &&
+           sim_excused(p->sim, EXCUSE_TRIM_BEFORE_REFETCH);
+}
+
 static bool stop_is_true(const struct mirror_pair *p)
 {
     if (!p->source || (!says(p, "created again") && mirror_pair_may_differ(p, INT64_MAX)))
         return true;
     if (says(p, "has deleted records")) // `count` is where readers of the copy have come to
-        return p->sim->plan->keeps && p->source->trimmed > (log_offset)p->copy->count;
+        return p->sim->plan->keeps &&
+               (p->source->trimmed > (log_offset)p->copy->count || is_trimmed_before_refetch(p));
     return says(p, "purged") && sim_topic_is_compacted(p->sim, p->copy->topic);
 }
 

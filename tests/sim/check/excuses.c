@@ -308,6 +308,16 @@ const struct excuse_row excuse_table[EXCUSES] = {
             .row = "Either site loses records",
             .is_loss = true,
         },
+    [EXCUSE_TRIM_BEFORE_REFETCH] =
+        {
+            .name = "trim-before-refetch",
+            .cause =
+                "a failback removes a remote segment that begins below the fork, and the source of a mirror "
+                "that keeps deleted records has trimmed that part",
+            .scope = "a stop of that copy",
+            .ends = "when it is copied anew",
+            .row = "A failback cuts a tiered partition",
+        },
     [EXCUSE_TAIL_LOST] =
         {
             .name = "tail-lost",

@@ -333,9 +333,10 @@ static int flush_apart(struct lm_life *f, int k, struct errmsg *msg)
     b->durable = up_to > b->durable ? up_to : b->durable;
     if (up_to == end)
         forget_maybe(b, maybe);
-    LM_CHECK(f->run, "acked-is-durable", plog_recovery_point(f->logs[k]) >= up_to,
-             "flushed up to %lld, the recovery point is %lld", (long long)up_to,
-             (long long)plog_recovery_point(f->logs[k]));
+    log_offset reached =
+        fl.scope == PLOG_FLUSH_WHOLE ? plog_recovery_point(f->logs[k]) : plog_durable_offset(f->logs[k]);
+    LM_CHECK(f->run, "acked-is-durable", reached >= up_to, "flushed up to %lld, but the log says %lld",
+             (long long)up_to, (long long)reached);
     return 0;
 }
 
