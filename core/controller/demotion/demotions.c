@@ -138,6 +138,11 @@ enum kp_demotion demotions_note_heartbeat(struct controller *c, struct controlle
     // Unless a demotion can take it out of the ISRs, a broker that hangs must ask to be fenced.
     if (c->sessions->latency.mode != DEMOTION_MODE_DEMOTE || image_broker_count(c->image) < 2)
         return KP_DEMOTION_OFF;
+    // An operator's mark stays as it is and waits for hand-overs, which a leader that hangs never completes.
+    if (report.hang != LATENCY_HANG_NONE &&
+        demotion_of(c->image, session->id).state == DEMOTION_MAINTENANCE &&
+        image_set_count(c->image, IMAGE_SET_LEADER, session->id) > 0)
+        return KP_DEMOTION_OFF;
     return broker_is_demoted(c->image, session->id) ? KP_DEMOTION_YES : KP_DEMOTION_NO;
 }
 
