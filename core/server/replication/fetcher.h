@@ -187,8 +187,9 @@ struct fetcher {
     struct {
         mono_us took;    // since its request. In a pipeline: since the leader could have sent it
         mono_us wait_us; // of that, how long the leader may have waited for records
-        bool is_filler;  // it has no records and came behind others, so its time says nothing of its own
-    } response;          // the one that is being read
+        size_t record_bytes;
+        bool is_filler; // it has no records and came behind others, so its time says nothing of its own
+    } response;         // the one that is being read
     struct pipeline_follower pipeline;
     mono_us round_trip;         // the shortest on this connection; 0 none yet
     bool was_redialed;          // by fetcher_redial_overdue, since the last response

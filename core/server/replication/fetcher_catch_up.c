@@ -314,9 +314,13 @@ void followed__note_need(struct followed *e)
 
 // A response holds all that the leader had when it began to send. So on a narrow link a replica seems to be
 // at the high watermark after each one, while they grow to megabytes that hold up its other partitions.
+//
+// A response below the least size of a catch-up has only queued behind others. Its partitions would gain
+// nothing by going back, and the leader, which now waits for them, would wait for two crossings.
 bool fetcher__response_is_stale(const struct fetcher *f)
 {
-    return f->response.took > f->response.wait_us + 2 * fetcher__round_trip_of_set(f) + RESPONSE_US_MAX;
+    return f->response.record_bytes > BYTES_MIN >> HALVINGS_MAX &&
+           f->response.took > f->response.wait_us + 2 * fetcher__round_trip_of_set(f) + RESPONSE_US_MAX;
 }
 
 // The time of a long poll says nothing about the link. So while the broker catches up, a response with

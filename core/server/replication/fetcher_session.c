@@ -285,6 +285,7 @@ int fetcher__read_fetch(struct fetcher *f, struct kp_reader *body)
     if (f->pending.begins_session || response.session_id == 0)
         f->session_epoch = response.session_id == 0 ? 0 : 1;
     size_t bytes = record_bytes(&response);
+    f->response.record_bytes = bytes;
     f->response.is_filler = fetcher__is_pipelined(f) && bytes == 0 && pipeline.unread_bytes > 0;
     fetcher__review_catch_up(f, bytes);
     bool kinds_changed = fetcher__review_bulk(f, &response);
