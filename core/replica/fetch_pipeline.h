@@ -18,8 +18,7 @@
 //   or idle follower, which then fetches as in Kafka. The leader spreads its answers, so that a burst of
 //   appends does not use up the fetches and leave none for the rest of the round trip.
 // - A near follower that syncs has a depth of two (synced_writes.h). It keeps one fetch waiting, and the
-// other
-//   place is for the fetch that reports a sync, so that the leader need not answer one to make room.
+//   other place is for the fetch that reports a sync, so that the leader need not answer one to make room.
 // - The *window* limits the bytes that are on their way. It shrinks when they queue up on a narrow link.
 #ifndef KRAFT_REPLICA_FETCH_PIPELINE_H
 #define KRAFT_REPLICA_FETCH_PIPELINE_H

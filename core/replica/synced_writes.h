@@ -22,9 +22,9 @@
 //
 // There are two exceptions:
 //  - Without the leader's cursor, a fetch that named the durable offset would bring the same records again.
-//  The
-//    partition then stays out of the fetches until its sync has ended. That is always so under a Kafka leader
-//    or a throttle, and once after the pipeline was interrupted or the follower has created or opened a file.
+//    The partition then stays out of the fetches until its sync has ended. That is always so under a Kafka
+//    leader or a throttle, and once after the pipeline was interrupted or the follower has created or opened
+//    a file.
 //  - A replica that is catching up may report an offset below the high watermark before it has synced it.
 //    That offset neither commits a record nor admits the replica to the ISR (synced_report_is_harmless).
 //

@@ -266,6 +266,7 @@ void fetcher__plan_catch_up(struct fetcher *f);            // before the fetches
 int32_t fetcher__catch_up_window(const struct fetcher *f); // by that plan; -1: one fetch at a time
 void fetcher__review_catch_up(struct fetcher *f, size_t record_bytes); // before any response's partitions
 void fetcher__review_appends(struct fetcher *f, size_t record_bytes, mono_us took); // and after them
+bool fetcher__is_overdue(const struct fetcher *f);                                  // its next response
 bool fetcher__response_is_stale(const struct fetcher *f); // the one that is being read
 void followed__note_need(struct followed *e);             // ends a rest if it has a greater one
 

@@ -323,6 +323,12 @@ bool fetcher__response_is_stale(const struct fetcher *f)
            f->response.took > f->response.wait_us + 2 * fetcher__round_trip_of_set(f) + RESPONSE_US_MAX;
 }
 
+bool fetcher__is_overdue(const struct fetcher *f)
+{
+    mono_us usual = ((mono_us)f->pending.wait_ms * 1000) + (2 * fetcher__round_trip_of_set(f));
+    return f->pending.count > 0 && node_now(f->loop) > f->pending.since + usual + RESPONSE_US_MAX;
+}
+
 // The time of a long poll says nothing about the link. So while the broker catches up, a response with
 // records is followed by a fetch that waits little.
 static void review_in_sync(struct fetcher *f, mono_us took, size_t bytes)

@@ -47,7 +47,11 @@ static enum fetcher_kind kind_of(const struct followed *e)
         return FETCHER_CATCH_UP;
     if (node_now(e->fetcher->loop) < e->bulk_until)
         return FETCHER_BULK;
-    return e->at.synced ? FETCHER_SYNCED : FETCHER_PLAIN;
+    enum fetcher_kind usual = e->at.synced ? FETCHER_SYNCED : FETCHER_PLAIN;
+    // A large response can take seconds on a narrow link. A partition that crossed meanwhile would wait for
+    // all of it, and its writes too, so it stays with the small responses of the catch-up.
+    bool stays = e->fetcher->kind == FETCHER_CATCH_UP && fetcher__is_overdue(&e->fetcher->set[usual]);
+    return stays ? FETCHER_CATCH_UP : usual;
 }
 
 static bool catches_up(const struct followed *e)
