@@ -2,6 +2,7 @@
 // Synced writes on near brokers whose disks are slow. Broker 11 leads, 12 follows, and all times are
 // simulated.
 #include "core/config/resolve.h"
+#include "core/server/request/limits.h"
 #include "storage/journal/log_journal.h"
 #include "tests/unit/core/server/replicated_topics.h"
 #include "tests/unit/test_group.h"
@@ -100,12 +101,18 @@ static uint64_t journal_bytes(const struct sim_node *s)
     return size;
 }
 
+static void leave_room_for_records_only(struct vfs_faulty *disk)
+{
+    uint64_t size = 1000ULL * MIB, left = LOG_DIR_KEEP_FREE_BYTES + MIB / 2;
+    vfs_faulty_set_size(disk, size, size - vfs_faulty_used(disk) - left);
+}
+
 static void the_journal_gives_up_its_room_and_takes_it_again(void **unused)
 {
     begin(1);
     struct vfs_faulty *disk = world_host_disk(leader->host);
     assert_true(journal_bytes(leader) > 0);
-    vfs_faulty_set_size(disk, 1000ULL * MIB, 990ULL * MIB);
+    leave_room_for_records_only(disk);
     world_run(n.world, 2000);
     assert_int_equal(log_journal_state(dir_of(leader)), JOURNAL_ABSENT);
     produce(leader, "t", -1, 10);
@@ -131,7 +138,7 @@ static void many_logs_that_bypass_the_journal_share_one_sync(void **unused)
     const int32_t partitions = 100;
     begin(partitions);
     struct vfs_faulty *disk = world_host_disk(leader->host);
-    vfs_faulty_set_size(disk, 1000ULL * MIB, 990ULL * MIB);
+    leave_room_for_records_only(disk);
     world_run(n.world, 2000);
     struct kp_produce_request_partition_produce_data *p =
         arena_alloc(&n.arena, (size_t)partitions * sizeof *p);
