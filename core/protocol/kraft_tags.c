@@ -550,7 +550,7 @@ struct kp_journal_bytes kp_tag_get_journal_bytes(const struct kp_unknown_tags *t
     if (value.len < 2 * sizeof(uint64_t))
         return (struct kp_journal_bytes){.taken = -1};
     return (struct kp_journal_bytes){(int64_t)(bytes_load_be64(value.data) & INT64_MAX),
-                                     (int64_t)(bytes_load_be64(value.data + sizeof(uint64_t)) & INT64_MAX)};
+                                     (int64_t)(bytes_load_be64(value.data + sizeof(uint64_t)) & UINT32_MAX)};
 }
 
 // KP_TAG_RELEASES, a list of:

@@ -13,6 +13,7 @@ import kraft
 import quorum
 import replicated
 import sasl
+import test_journal
 import test_losses
 import verifying
 import wire
@@ -82,6 +83,7 @@ def journal_deleted_under_a_running_broker(cluster, operator):
     node = cluster.single(extra={'log.flush.interval.messages': 1, 'kraft.log.journal.bytes': 1 << 20})
     brokers = replicated.Brokers([node])
     brokers.create_topic('t', [[1]])
+    test_journal.wait_for_journal(node)
     brokers.produce('t', wire.batch())
     Path(node.data, 'kraft-journal').unlink()
     assert operator.sees(node).endswith(node.data)
@@ -95,6 +97,7 @@ def other_software_has_run_without_the_journal(cluster, operator):
     node = cluster.single(extra={'log.flush.interval.messages': 1, 'kraft.log.journal.bytes': 1 << 20})
     brokers = replicated.Brokers([node])
     brokers.create_topic('t', [[1]])
+    test_journal.wait_for_journal(node)
     brokers.produce('t', wire.batch())
     node.kill()
     node.reboot()

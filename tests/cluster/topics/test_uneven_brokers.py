@@ -109,7 +109,7 @@ def test_no_command_starts_copies_that_do_not_fit(cluster, new_disk):
     fill(brokers, 't', [[11]] * 2, [2, 25])
     for command in 'brokers drain 11', 'topics alter t --replication-factor 2', 'partitions move t 1 --to 12':
         assert 'Nothing was moved. Moves fill a disk to 90 %' in refusal(brokers, command)
-    assert re.search(r' 80 % -> 81 %\n', run(brokers, 'partitions move t 0 --to 12 --dry-run').stdout)
+    assert re.search(r' 80 % -> 84 %\n', run(brokers, 'partitions move t 0 --to 12 --dry-run').stdout)  # with a journal
     wait_for_reports(brokers, 27)
     assert reassign(brokers[11], 't', [12, 12]).count(b'For t-1, broker 12 has no room') == 2
     assert [partition.replicas for partition in replicated.partitions(brokers[11], 't')] == [[11], [11]]

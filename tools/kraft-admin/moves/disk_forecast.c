@@ -39,6 +39,7 @@ static void add_dir(struct disk_forecast *f, int32_t index)
     const log_dir *dir = &f->broker->dirs.results[index];
     if (dir->usable_bytes < 0 || dir->total_bytes <= 0)
         return;
+    int64_t journal = kp_tag_get_journal_bytes(&dir->unknown_tags).due;
     int64_t first = kp_tag_get_same_file_system(&dir->unknown_tags);
     struct forecast_disk *disk = first >= 0 && first < index ? f->of_dir[first] : NULL;
     if (!disk) {
@@ -47,11 +48,12 @@ static void add_dir(struct disk_forecast *f, int32_t index)
                                        .fill_percent = kp_tag_get_fill_percent(&dir->unknown_tags),
                                        .capacity = dir->total_bytes};
         int64_t usable = inventory_dir_room(dir);
-        disk->used = disk->used_after = dir->total_bytes - usable;
+        disk->used = disk->used_after = dir->total_bytes - usable - journal;
         disk->room = disk_room_for_moves(disk->capacity, usable, disk->fill_percent);
     } else {
-        disk->room -= kp_tag_get_journal_bytes(&dir->unknown_tags).due;
+        disk->room -= journal;
     }
+    disk->journals += journal;
     disk->takes_replicas |= !dir->is_cordoned;
     f->of_dir[index] = disk;
 }
@@ -59,7 +61,8 @@ static void add_dir(struct disk_forecast *f, int32_t index)
 static void charge(struct forecast_disk *disk, int64_t size)
 {
     disk->room -= size;
-    disk->used_after += size;
+    disk->used_after += size + disk->journals;
+    disk->journals = 0;
 }
 
 void disk_forecast_init(struct disk_forecast *f, const struct inventory *inv,

@@ -10,7 +10,8 @@ struct forecast_disk {
     bool takes_replicas;
     int32_t fill_percent;
     int64_t capacity, used, used_after;
-    int64_t room; // for further copies. A replica that leaves makes none, since it may be the last to go
+    int64_t journals; // the bytes of those that the first replica brings along
+    int64_t room;     // for further copies. A replica that leaves makes none, since it may be the last to go
 };
 
 // The file systems of one broker; none if it has not told their sizes.
