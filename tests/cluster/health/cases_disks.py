@@ -231,8 +231,11 @@ def disk_that_fills_during_a_move(cluster, operator, stack):
 @case('log_dir_full')
 def disk_without_inodes(cluster, operator, stack):
     node, disk = node_on_a_small_disk(cluster, stack)
-    usage = os.statvfs(disk.path)
-    assert disk.remount(f'size=256m,nr_inodes={usage.f_files - usage.f_ffree}')
+
+    def leave_no_inode():
+        usage = os.statvfs(disk.path)
+        return disk.remount(f'size=256m,nr_inodes={usage.f_files - usage.f_ffree}')
+    kraft.wait_for('a moment in which the node makes no file', leave_no_inode)
     with subprocess.Popen([kraft.tool('kraft-admin'), '-b', node.address, 'produce', 't', '--file', __file__, '--timeout', '100']):
         assert 'no inodes are left' in operator.sees(node)
         operator.follows()

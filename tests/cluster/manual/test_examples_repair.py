@@ -99,7 +99,7 @@ def test_backup(site):
 
 def test_a_copied_directory_after_a_wrong_retention(site):
     site.start(3, {'log.retention.check.interval.ms': 100, 'kraft.log.retention.clock.wait.ms': 0, 'log.segment.delete.delay.ms': 3600000,
-                   'kraft.undo.ms': 0})
+                   'kraft.undo.ms': 0, 'kraft.log.sync.point.interval.ms': 500})  # retention waits until a log has left the journal
     site.fill('orders', 300)
     backup = Path(site.cluster.root, 'backup')
     backup.mkdir()
