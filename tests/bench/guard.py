@@ -34,7 +34,7 @@ THREAD_CALLS, THREAD_CALLS_MAX = ('futex', 'sched_yield'), 0.05
 # A synced request has one turn that appends it (poll, receive, write) and one that answers it (poll, read of the wake-up, send).
 SYNCED_CALLS_MAX = 6.5
 SYNC_CALLS, SYNCS_MIN, SYNCS_MAX = ('fsync', 'fdatasync'), 1, 1.05  # of the journal; the rest is for freeing it
-INSTRUCTIONS, SYNCED_INSTRUCTIONS, INSTRUCTIONS_COMPILER = 4650, 32700, 'gcc 12'
+INSTRUCTIONS, SYNCED_INSTRUCTIONS, INSTRUCTIONS_COMPILER = 4650, 24000, 'gcc 12'
 INSTRUCTIONS_MARGIN = 1.10
 FAULTS_MAX = 80  # the index in memory grows by a page every 0.8 MB of such requests
 
