@@ -24,10 +24,10 @@
 #define PATH_BYTES 160
 #define BLOCK_BYTES 4096U
 
-// A file that an event has chosen.
 // Whether a broker takes a block of another log for its own.
 enum block_passes { PASSES_NEVER, PASSES_IF_UNSYNCED, PASSES_ALWAYS };
 
+// A file that an event has chosen.
 struct run_damage {
     struct run_damage *next;
     const struct plan_event *event;
