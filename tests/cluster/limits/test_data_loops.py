@@ -117,7 +117,8 @@ def test_a_wide_fetch_keeps_its_deadline_while_another_loop_appends(cluster):
     with wire.Client(node.port) as writer, wire.Client(node.port) as reader:
         for partition in range(2000):
             writer.send_produce('t', batch, partition, acks=0)
-        assert writer.end_offset('t', 1999) == 1
+        for partition in range(2000):
+            kraft.wait_for('the sync of the write', lambda partition=partition: writer.end_offset('t', partition) == 1)
         reader.fetch(None, 0, max_wait=100, min_bytes=1 << 25, max_bytes=1 << 25, partition_bytes=1 << 25, send_only=True,
                      topics=[('t', [(p, 0) for p in range(2000)])])
 
