@@ -58,8 +58,9 @@ struct vfs_ops {
     int (*size)(struct vfs_file *f, uint64_t *out);
     int (*truncate)(struct vfs_file *f, uint64_t size);
     int (*allocate)(struct vfs_file *f, uint64_t pos,
-                    uint64_t len);   // reserve space, size unchanged; ERR_UNSUPPORTED where it cannot
-    int (*sync)(struct vfs_file *f); // fdatasync
+                    uint64_t len); // reserve space, size unchanged; ERR_UNSUPPORTED where it cannot
+    int (*set_mtime)(struct vfs_file *f, time_ms time); // until the next write. May be NULL
+    int (*sync)(struct vfs_file *f);                    // fdatasync
     // Writes the dirty pages of a range of len > 0 bytes (sync_file_range), where the system can. Promises no
     // durability. An error is a failed sync, and a later `sync` need not report it again.
     int (*write_back)(struct vfs_file *f, uint64_t pos, uint64_t len, enum vfs_write_back mode);
@@ -109,6 +110,13 @@ static inline void vfs_make_private(struct vfs *fs, const char *path)
 {
     if (fs->ops->make_private)
         (void)fs->ops->make_private(fs, path);
+}
+
+// For a copy that is as old as its original. A failure only makes it look younger.
+static inline void vfs_set_mtime(struct vfs_file *f, time_ms time)
+{
+    if (f->fs->ops->set_mtime)
+        (void)f->fs->ops->set_mtime(f, time);
 }
 
 // For a thread that writes a large file from front to back, after each write: waits for what precedes this

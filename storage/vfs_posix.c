@@ -242,6 +242,12 @@ static int posix_truncate(struct vfs_file *f, uint64_t size)
     return rc == 0 ? 0 : err_from_errno(errno);
 }
 
+static int posix_set_mtime(struct vfs_file *f, time_ms time)
+{
+    const struct timespec times[] = {{.tv_nsec = UTIME_OMIT}, {time / 1000, time % 1000 * 1000000}};
+    return futimens(f->rope.fd, times) == 0 ? 0 : err_from_errno(errno);
+}
+
 static int posix_allocate(struct vfs_file *f, uint64_t pos, uint64_t len)
 {
     int rc;
@@ -544,6 +550,7 @@ static const struct vfs_ops posix_ops = {
     .pwritev = posix_pwritev,
     .size = posix_size,
     .truncate = posix_truncate,
+    .set_mtime = posix_set_mtime,
     .allocate = posix_allocate,
     .sync = posix_sync,
     .write_back = posix_write_back,

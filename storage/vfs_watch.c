@@ -191,6 +191,12 @@ static int watch_truncate(struct vfs_file *f, uint64_t size)
     return leave(s, inner_of(f)->fs->ops->truncate(inner_of(f), size));
 }
 
+static int watch_set_mtime(struct vfs_file *f, time_ms time)
+{
+    struct slot *s = enter_file(f, VFS_WATCH_SMALL);
+    return leave(s, inner_of(f)->fs->ops->set_mtime(inner_of(f), time));
+}
+
 static int watch_allocate(struct vfs_file *f, uint64_t pos, uint64_t len)
 {
     struct slot *s = enter_file(f, VFS_WATCH_BULK);
@@ -337,7 +343,7 @@ static int watch_list(struct vfs *fs, const char *path, int (*each)(void *, cons
 }
 
 // ---- the watch --------------------------------------------------------------------------------------------
-_Static_assert(sizeof(struct vfs_ops) == 28 * sizeof(void *), "forward the new operation in watched_ops");
+_Static_assert(sizeof(struct vfs_ops) == 29 * sizeof(void *), "forward the new operation in watched_ops");
 
 static struct vfs_ops watched_ops(const struct vfs_ops *inner)
 {
@@ -351,6 +357,7 @@ static struct vfs_ops watched_ops(const struct vfs_ops *inner)
                             .pwritev = watch_pwritev,
                             .size = watch_size,
                             .truncate = watch_truncate,
+                            .set_mtime = inner->set_mtime ? watch_set_mtime : NULL,
                             .allocate = watch_allocate,
                             .sync = watch_sync,
                             .write_back = watch_write_back,

@@ -20,7 +20,7 @@ enum lag_position {
     LAG_UNANSWERED,  // there is a commit, but its leader is silent or it is beyond the log's end
     LAG_UNCOMMITTED, // there is no commit, and there may be records
     LAG_UNUSED,      // there is neither a commit nor a record
-    LAG_ABANDONED,   // the group has members, and none of them reads the topic
+    LAG_ABANDONED,   // nobody reads the topic for this group any more
 };
 
 // A group in one partition. A share group settles each record by itself, so it has 0 for both commit times.

@@ -242,6 +242,13 @@ int64_t config_resolve_long(const struct config_chain *chain, enum config_kind k
     return s && number_of(key, s, &n) ? n : -1;
 }
 
+bool config_is_set(const struct config_chain *chain, enum config_kind kind, const char *name)
+{
+    struct config_answer answer;
+    const struct config_key *key;
+    return best(chain, kind, name, &answer, &key) && answer.source != CONFIG_SOURCE_DEFAULT;
+}
+
 bool config_resolve_bool(const struct config_chain *chain, enum config_kind kind, const char *name)
 {
     struct config_answer answer;

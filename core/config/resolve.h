@@ -79,6 +79,8 @@ double config_resolve_double(const struct config_chain *chain, enum config_kind 
 struct slice config_resolve_text(const struct config_chain *chain, enum config_kind kind,
                                  const char *name); // trimmed; null: not set
 
+bool config_is_set(const struct config_chain *chain, enum config_kind kind, const char *name); // by anybody
+
 // ---- changes
 
 // Judges one entry of AlterConfigs or CreateTopics before a record is written: known, alterable at run time

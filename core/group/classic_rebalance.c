@@ -124,6 +124,7 @@ static void start_generation(struct classic_group *c)
         return;
     }
     classic_set_state(c, CLASSIC_COMPLETING);
+    new_partitions_start(c->group);
     classic_answer_join(c->leader, KE_NONE); // first, because everybody waits for its assignment
     LIST_FOR_EACH(it, &c->roster.members)
     {

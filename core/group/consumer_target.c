@@ -174,6 +174,7 @@ static struct assignor_group describe_group(struct consumer_group *c)
 
 void consumer_install_targets(struct consumer_group *c, const struct partition_set *targets)
 {
+    new_partitions_start(c->group);
     LIST_FOR_EACH(it, &c->roster.members)
     {
         struct consumer_member *m = consumer_member_at(it);

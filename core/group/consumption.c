@@ -2,6 +2,8 @@
 // Compares a group's offsets with its subscriptions.
 #include "core/group/consumption.h"
 
+#include "core/group/expiry.h"
+
 void consumption_open(struct consumption *c, struct group *g, time_ms now)
 {
     *c = (struct consumption){.now = now, .consumers = CONSUMERS_OPAQUE};
@@ -25,11 +27,14 @@ struct topic_consumption consumption_of_topic(const struct consumption *c, const
     struct topic_consumption topic = {.abandoned = c->consumers == CONSUMERS_SUBSCRIBED &&
                                                    !hmap_get(&c->topics, t->name),
                                       .interval_ms = c->consumers == CONSUMERS_NONE ? 0 : -1};
+    bool is_overdue = group_is_empty(t->group);
     for (const struct committed_offset *o = t->items; o < t->items + t->count; o++) {
+        is_overdue = is_overdue && expiry_is_overdue(t->group, o);
         int64_t interval_ms = commit_interval_ms(&o->interval);
         topic.interval_ms = interval_ms > topic.interval_ms ? interval_ms : topic.interval_ms;
         topic.abandoned = topic.abandoned && offsets_read_per_hour(o, c->now) <= 0;
     }
+    topic.abandoned |= is_overdue;
     return topic;
 }
 

@@ -17,7 +17,7 @@ struct consumption {
 };
 
 struct topic_consumption {
-    bool abandoned;      // the group has members, and none of them reads the topic
+    bool abandoned;      // none of the members reads the topic, or there are none and its offsets are overdue
     int64_t interval_ms; // for the partitions that have none of their own; -1: unknown
 };
 

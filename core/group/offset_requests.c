@@ -228,18 +228,21 @@ static bool is_reset(const struct shard_call *call, const struct commit *c)
             kp_tag_has(&c->accepted->partition->unknown_tags, KP_TAG_REPLACED_OFFSET));
 }
 
-// Only a young group marks its offsets, so one whose offsets lack the mark is never forgotten early. A group
-// that a mirror copies may be years old at its source.
+// A group that a mirror copies may be years old at its source.
 static struct kp_unknown_tags first_use_tags(const struct group *g, const struct commit *c,
                                              struct arena *arena)
 {
-    struct kp_unknown_tags tags = {0};
     bool is_copied = kp_tag_has(&c->accepted->partition->unknown_tags, KP_TAG_REPLACED_OFFSET);
     if (is_copied || leftover_kind_of(&g->leftover, g->shard->wall) == LEFTOVER_NONE)
-        return tags;
-    kp_tag_add_user(&tags, leftover_calling_user(g->shard), arena);
-    kp_tag_add_first_use(&tags, g->leftover.first_used_at, offsets_exist(g), arena);
-    return tags;
+        return (struct kp_unknown_tags){0};
+    return offsets_first_use_tags(g, leftover_calling_user(g->shard), arena);
+}
+
+// A commit in an old partition must not make the new ones old, so only the first takes the topic's count.
+static int32_t known_partitions(const struct group *g, const struct image_topic *t)
+{
+    const struct topic_offsets *stored = offsets_of(g, topic_name(t));
+    return stored && stored->known_partitions > 0 ? stored->known_partitions : topic_partition_count(t);
 }
 
 static bool replaces_awaited(const struct group *g, const struct commit *c)
@@ -279,8 +282,12 @@ static int16_t commit_offsets(struct shard *s, struct shard_call *call, struct c
     bool has_mirrors = mirror_count(s->image) > 0;
     bool resets = is_reset(call, &c);
     time_ms consumed_at = resets ? g->consumed_at : s->wall;
-    struct kp_unknown_tags tags = first_use_tags(g, &c, call->arena);
+    struct kp_unknown_tags group_tags = first_use_tags(g, &c, call->arena), tags = {0};
     for (size_t i = 0; i < c.count; i++) {
+        if (i == 0 || c.accepted[i].topic != c.accepted[i - 1].topic) {
+            tags = group_tags;
+            kp_tag_add_known_partitions(&tags, known_partitions(g, c.accepted[i].topic), call->arena);
+        }
         const commit_partition *p = c.accepted[i].partition;
         struct kp_offset_commit_value value = {
             .offset = p->committed_offset,

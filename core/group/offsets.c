@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Stores committed offsets and removes those that are orphaned or past their retention (KIP-211).
+// Stores committed offsets and removes those that are orphaned.
 #include "core/group/offsets.h"
 
 #include "core/base/mem.h"
@@ -50,8 +50,18 @@ static void free_offset(struct topic_offsets *t, struct committed_offset *o)
     text_free(&o->before_drill);
 }
 
+struct kp_unknown_tags offsets_first_use_tags(const struct group *g, uint64_t user, struct arena *arena)
+{
+    struct kp_unknown_tags tags = {0};
+    if (leftover_kind_of(&g->leftover, g->shard->wall) == LEFTOVER_NONE)
+        return tags;
+    kp_tag_add_user(&tags, user, arena);
+    kp_tag_add_first_use(&tags, g->leftover.first_used_at, offsets_exist(g), arena);
+    return tags;
+}
+
 static struct committed_offset *find_or_add(struct group *g, struct hmap *topics, struct slice topic,
-                                            partition_id partition)
+                                            partition_id partition, int32_t known_partitions)
 {
     struct topic_offsets *t = hmap_get(topics, topic);
     if (!t) {
@@ -61,6 +71,8 @@ static struct committed_offset *find_or_add(struct group *g, struct hmap *topics
         group_charge(g, topic_bytes(t));
         hmap_put(topics, t->name, t);
     }
+    if (known_partitions > t->known_partitions)
+        t->known_partitions = known_partitions;
     int32_t at = lower_bound(t, partition);
     if (at < t->count && t->items[at].partition == partition)
         return &t->items[at];
@@ -138,7 +150,8 @@ void offsets_replay(struct group *g, struct slice topic, partition_id partition,
                     const struct kp_offset_commit_value *value)
 {
     if (value) {
-        struct committed_offset *o = find_or_add(g, &g->offsets, topic, partition);
+        struct committed_offset *o =
+            find_or_add(g, &g->offsets, topic, partition, kp_tag_get_known_partitions(&value->unknown_tags));
         commit_interval_add(&o->interval, o->committed_at, value->commit_timestamp);
         store(g, o, value);
         return;
@@ -165,7 +178,10 @@ void offsets_write(struct group *g, struct slice topic, partition_id partition,
 {
     write_record(g, topic, partition, value);
     if (value) // no consumer commits it, so the interval stays
-        store(g, find_or_add(g, &g->offsets, topic, partition), value);
+        store(
+            g,
+            find_or_add(g, &g->offsets, topic, partition, kp_tag_get_known_partitions(&value->unknown_tags)),
+            value);
     else
         offsets_replay(g, topic, partition, NULL);
 }
@@ -182,7 +198,8 @@ void offsets_advance(struct group *g, struct slice topic, partition_id partition
                      const struct kp_offset_commit_value *value)
 {
     write_record(g, topic, partition, value);
-    struct committed_offset *o = find_or_add(g, &g->offsets, topic, partition);
+    struct committed_offset *o =
+        find_or_add(g, &g->offsets, topic, partition, kp_tag_get_known_partitions(&value->unknown_tags));
     struct progress read = read_up_to(o, value->offset, value->commit_timestamp);
     commit_interval_add(&o->interval, o->committed_at, value->commit_timestamp);
     store(g, o, value);
@@ -258,7 +275,10 @@ static struct pending_offsets *find_or_add_pending(struct group *g, int64_t prod
 void offsets_replay_pending(struct group *g, int64_t producer_id, struct slice topic, partition_id partition,
                             const struct kp_offset_commit_value *value)
 {
-    store(g, find_or_add(g, &find_or_add_pending(g, producer_id)->topics, topic, partition), value);
+    store(g,
+          find_or_add(g, &find_or_add_pending(g, producer_id)->topics, topic, partition,
+                      kp_tag_get_known_partitions(&value->unknown_tags)),
+          value);
 }
 
 void offsets_write_pending(struct group *g, int64_t producer_id, struct slice topic, partition_id partition,
@@ -284,8 +304,8 @@ static void commit_pending(struct pending_offsets *p)
     for (const struct hmap_slot *slot; (slot = hmap_next(&p->topics, &at));) {
         struct topic_offsets *t = slot->value;
         for (int32_t i = 0; i < t->count; i++) {
-            struct committed_offset *o =
-                find_or_add(p->group, &p->group->offsets, t->name, t->items[i].partition);
+            struct committed_offset *o = find_or_add(p->group, &p->group->offsets, t->name,
+                                                     t->items[i].partition, t->known_partitions);
             if (o->order > t->items[i].order)
                 continue;
             struct committed_offset replaced = *o;
@@ -314,34 +334,25 @@ void offsets_end_transaction(struct shard *s, int64_t producer_id, bool commit)
 
 typedef bool offset_filter(const struct group *g, struct slice topic, const struct committed_offset *o);
 
-// Deletes what `should_delete` selects (NULL: everything), except in the topics of `spared`. Returns how
-// many.
-static int32_t delete_where(struct group *g, struct hmap *topics, offset_filter *should_delete,
-                            const struct hmap *spared)
+// Deletes what `should_delete` selects (NULL: everything).
+static void delete_where(struct group *g, struct hmap *topics, offset_filter *should_delete)
 {
-    int32_t deleted = 0;
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(topics, &at));) {
         struct topic_offsets *t = slot->value;
-        if (spared && hmap_get(spared, t->name))
-            continue;
         struct slice name = arena_dup_slice(&g->shard->scratch, t->name);
-        for (int32_t i = t->count - 1; i >= 0; i--) { // backwards: `t` is freed with its last offset
-            if (!should_delete || should_delete(g, name, &t->items[i])) {
+        for (int32_t i = t->count - 1; i >= 0; i--) // backwards: `t` is freed with its last offset
+            if (!should_delete || should_delete(g, name, &t->items[i]))
                 offsets_write(g, name, t->items[i].partition, NULL);
-                deleted++;
-            }
-        }
     }
-    return deleted;
 }
 
 static void delete_with_pending(struct group *g, offset_filter *should_delete)
 {
-    delete_where(g, &g->offsets, should_delete, NULL);
+    delete_where(g, &g->offsets, should_delete);
     LIST_FOR_EACH(it, &g->pending)
     {
-        delete_where(g, &pending_at(it)->topics, should_delete, NULL);
+        delete_where(g, &pending_at(it)->topics, should_delete);
     }
 }
 
@@ -404,29 +415,4 @@ void offsets_delete_topic(struct group *g, struct slice topic)
     {
         delete_topic_in(g, &pending_at(it)->topics, topic);
     }
-}
-
-// Retention counts from the commit, or from when the group became empty if that is later.
-static bool is_expired(const struct group *g, struct slice topic, const struct committed_offset *o)
-{
-    if (offsets_are_pending(g, topic, o->partition))
-        return false;
-    if (o->expires_at != -1)
-        return g->shard->wall >= o->expires_at;
-    time_ms since = group_is_empty(g) && g->changed_at > o->committed_at ? g->changed_at : o->committed_at;
-    return since <= g->shard->wall - group_settings_of(g)->retention_ms;
-}
-
-void offsets_expire(struct group *g)
-{
-    if (g->classic && g->classic->state != CLASSIC_EMPTY && g->classic->state != CLASSIC_STABLE)
-        return; // subscriptions are changing
-    struct hmap subscribed;
-    hmap_init_for_peers(&subscribed, HMAP_SLICE);
-    int32_t expired =
-        group_subscribed_topics(g, &subscribed) ? delete_where(g, &g->offsets, is_expired, &subscribed) : 0;
-    hmap_fini(&subscribed);
-    if (expired > 0)
-        log_info(g->shard->log, "group", "offsets expired", "group=" SLICE_FMT " partitions=%d",
-                 SLICE_ARG(g->id), expired);
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A group's committed offsets: storage, deletion and retention. Private to core/group.
+// A group's committed offsets: storage and deletion. Private to core/group.
 #ifndef KRAFT_GROUP_OFFSETS_H
 #define KRAFT_GROUP_OFFSETS_H
 
@@ -29,6 +29,7 @@ struct topic_offsets {
     struct slice name;              // owned
     struct committed_offset *items; // sorted by partition; at least one
     int32_t count, cap;
+    int32_t known_partitions; // those from here on are new to the group (new_partitions.h); 0 unknown
 };
 
 // The offsets that one open transaction has sent for one group.
@@ -48,6 +49,8 @@ void offsets_replay(struct group *g, struct slice topic, partition_id partition,
                     const struct kp_offset_commit_value *value);
 void offsets_write(struct group *g, struct slice topic, partition_id partition,
                    const struct kp_offset_commit_value *value);
+// Only a young group marks its offsets, so one whose offsets lack the mark is never forgotten early.
+struct kp_unknown_tags offsets_first_use_tags(const struct group *g, uint64_t user, struct arena *arena);
 // offsets_write for a consumer, whose step from the previous offset counts as reading.
 void offsets_advance(struct group *g, struct slice topic, partition_id partition,
                      const struct kp_offset_commit_value *value);
@@ -71,6 +74,5 @@ void offsets_delete_topic(struct group *g, struct slice topic);
 // Orphans are the offsets of topics that no longer exist. Awaited ones (offset_history.h) are not deleted.
 void offsets_delete_orphans(struct group *g);
 bool offsets_are_orphans(const struct group *g, struct slice topic); // committed or pending ones
-void offsets_expire(struct group *g);
 
 #endif

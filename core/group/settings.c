@@ -84,6 +84,7 @@ void group_settings_read(const struct shard *s, struct group_settings *out)
         .may_downgrade = both_ways || text_equal_fold(policy, "downgrade"),
         .metadata_bytes_max = number(&c, "offset.metadata.max.bytes"),
         .retention_ms = (int64_t)number(&c, "offsets.retention.minutes") * MINUTE_MS,
+        .retention_is_set = config_is_set(&c, CONFIG_KIND_BROKER, "offsets.retention.minutes"),
         .retention_check_ms =
             config_resolve_long(&c, CONFIG_KIND_BROKER, "offsets.retention.check.interval.ms"),
     };

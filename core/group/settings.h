@@ -31,6 +31,7 @@ struct group_settings {
 
     int32_t metadata_bytes_max; // offset.metadata.max.bytes
     int64_t retention_ms;       // offsets.retention.minutes
+    bool retention_is_set;      // by an operator; see expiry.h
     int64_t retention_check_ms; // offsets.retention.check.interval.ms
 };
 

@@ -5,6 +5,7 @@
 #include "core/base/mem.h"
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
+#include "core/group/expiry.h"
 #include "core/group/mirror/drill_offsets.h"
 #include "core/group/mirror/switched_offsets.h"
 #include "core/group/footprint.h"
@@ -26,8 +27,10 @@ struct group *group_find_or_add(struct shard *s, struct slice id)
     if (g)
         return g;
     g = mem_alloc(sizeof *g);
-    *g = (struct group){
-        .shard = s, .offsets_position = group_shard_of(s)->deletion_position, .changed_at = -1};
+    *g = (struct group){.shard = s,
+                        .offsets_position = group_shard_of(s)->deletion_position,
+                        .changed_at = -1,
+                        .first_topic_seen = NO_TOPIC_ORDINAL};
     g->leftover.first_used_at = s->wall; // 0 while loading
     g->leftover.user = leftover_calling_user(s);
     text_set(&g->id, id);
@@ -116,48 +119,6 @@ static void each_group(struct shard *s, void (*visit)(struct group *g))
     }
 }
 
-static bool is_deserted(const struct group *g)
-{
-    bool expects_member = g->classic && hmap_count(&g->classic->pending) > 0;
-    return group_is_empty(g) && !expects_member;
-}
-
-static void expire_group(struct group *g)
-{
-    if (g->share)
-        return; // stays until it is deleted
-    offsets_expire(g);
-    if (!offsets_exist(g) && is_deserted(g))
-        group_erase(g);
-}
-
-// A group without offsets has nothing to lose, however long it has lived.
-static struct leftover_verdict judge_leftover(struct shard *s, struct leftover *l)
-{
-    const struct group *g = LIST_ENTRY(l, struct group, leftover);
-    time_ms last_used_at = g->changed_at > g->last_stored_at ? g->changed_at : g->last_stored_at;
-    enum leftover_kind kind = offsets_exist(g) ? leftover_kind_of(l, last_used_at) : LEFTOVER_SPENT;
-    if (kind != LEFTOVER_NONE && (g->share || !is_deserted(g) || g->pending_count > 0 ||
-                                  (mirror_count(s->image) > 0 && drill_offsets_need_any(g))))
-        kind = LEFTOVER_NONE;
-    return (struct leftover_verdict){kind, g->id, g->bytes, last_used_at};
-}
-
-static void forget_leftover(struct shard *s, struct leftover *l)
-{
-    struct group *g = LIST_ENTRY(l, struct group, leftover);
-    if (offsets_exist(g))
-        log_info(s->log, "group", "short-lived group forgotten to make room", "group=" SLICE_FMT,
-                 SLICE_ARG(g->id));
-    group_erase(g);
-}
-
-static void check_retention(struct shard *s, struct shard_timer *t)
-{
-    each_group(s, expire_group);
-    shard_timer_start(s, t, group_shard_of(s)->settings.retention_check_ms, check_retention);
-}
-
 static struct shard *create(void)
 {
     struct group_shard *gs = mem_zalloc(sizeof *gs);
@@ -229,7 +190,8 @@ static void activate(struct shard *s)
     gs->topics_version = image_offset(s->image);
     (void)offset_history_follow(s, NULL);
     each_group(s, activate_group);
-    shard_timer_start(s, &gs->expiry, gs->settings.retention_check_ms, check_retention);
+    new_partitions_activate(s);
+    expiry_start(s);
 }
 
 static void forget_deleted_topics(struct group *g)
@@ -265,6 +227,7 @@ static void image_changed(struct shard *s, const struct image_delta *delta)
         each_group(s, forget_deleted_topics);
     if (mirror_delta_changes_roles(delta))
         follow_mirrors(s, delta->from);
+    new_partitions_follow(s, delta);
 }
 
 const struct shard_type group_shard_type = {
@@ -278,6 +241,6 @@ const struct shard_type group_shard_type = {
     .replay_marker = offsets_end_transaction,
     .activate = activate,
     .image_changed = image_changed,
-    .judge_leftover = judge_leftover,
-    .forget_leftover = forget_leftover,
+    .judge_leftover = expiry_judge_leftover,
+    .forget_leftover = expiry_forget_leftover,
 };

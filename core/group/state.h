@@ -6,6 +6,7 @@
 #include "core/base/hmap.h"
 #include "core/group/group.h"
 #include "core/group/names.h"
+#include "core/group/new_partitions.h"
 #include "core/group/rebalances.h"
 #include "core/group/undo/offset_history.h"
 #include "core/group/settings.h"
@@ -27,6 +28,7 @@ struct group_shard {
     log_offset
         downgrade_offset; // while loading: the offset after the last consumer group's tombstone; 0 none
     struct rebalance_causes rebalance_causes;
+    struct recent_topics recent_topics;
 };
 
 // At most one of `classic`, `consumer`, `streams` and `share` is set. With none, the group only stores
@@ -47,6 +49,7 @@ struct group {
     int64_t bytes;                   // charged to the shard; see footprint.h
     time_ms changed_at;              // last change of state or epoch; -1 unknown
     time_ms consumed_at;             // last commit that is not known to be a tool's reset; 0 none
+    uint64_t first_topic_seen;       // ordinal from which on it had members when topics were created
     struct rebalances rebalances;
 };
 

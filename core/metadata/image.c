@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The image as a whole: life, look-ups, walks over brokers and topics.
 #include "core/metadata/image_priv.h"
+#include "core/metadata/topic_order.h"
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
@@ -141,6 +142,16 @@ const struct image_controller *image_controller_next(const struct image *img,
 {
     uint64_t key;
     return imap_next(&img->controllers, after ? (uint64_t)after->id + 1 : 0, &key);
+}
+
+uint64_t topic_ordinal(const struct image_topic *t)
+{
+    return t->info->ordinal;
+}
+
+uint64_t image_next_ordinal(const struct image *img)
+{
+    return img->next_ordinal;
 }
 
 static const struct image_topic *topic_of(const struct image *img, const struct topic_info *info)

@@ -303,6 +303,29 @@ log_offset kp_tag_get_epoch_limit(const struct kp_unknown_tags *tags)
     return value.len < sizeof(log_offset) ? 0 : (log_offset)bytes_load_be64(value.data);
 }
 
+// KP_TAG_KNOWN_PARTITIONS is an int32, and KP_TAG_SEGMENT_AGE an int64. A shorter value counts as absent.
+void kp_tag_add_known_partitions(struct kp_unknown_tags *tags, int32_t count, struct arena *arena)
+{
+    bytes_store_be32(add_value(tags, KP_TAG_KNOWN_PARTITIONS, sizeof count, arena), (uint32_t)count);
+}
+
+int32_t kp_tag_get_known_partitions(const struct kp_unknown_tags *tags)
+{
+    struct slice value = kp_tag_get(tags, KP_TAG_KNOWN_PARTITIONS);
+    return value.len < sizeof(int32_t) ? 0 : (int32_t)bytes_load_be32(value.data);
+}
+
+void kp_tag_add_segment_age(struct kp_unknown_tags *tags, int64_t ms, struct arena *arena)
+{
+    bytes_store_be64(add_value(tags, KP_TAG_SEGMENT_AGE, sizeof ms, arena), (uint64_t)ms);
+}
+
+int64_t kp_tag_get_segment_age(const struct kp_unknown_tags *tags)
+{
+    struct slice value = kp_tag_get(tags, KP_TAG_SEGMENT_AGE);
+    return value.len < sizeof(int64_t) ? 0 : (int64_t)bytes_load_be64(value.data);
+}
+
 // KP_TAG_DISQUALIFIES, KP_TAG_INTACT, KP_TAG_HAND_OVER and KP_TAG_REPEATED_PROPOSAL. Each is set whatever its
 // value, and so is KP_TAG_HEARD_WITHIN, in which release 0.2.0 sends an int32.
 //   0  int8  1

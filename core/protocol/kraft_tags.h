@@ -117,7 +117,18 @@ bool kp_tag_get_first_use(const struct kp_unknown_tags *tags, time_ms *at, bool 
 void kp_tag_add_user(struct kp_unknown_tags *tags, uint64_t user, struct arena *arena);
 uint64_t kp_tag_get_user(const struct kp_unknown_tags *tags);
 
+// OffsetCommitValue: the topic's partitions from this one on are new to the group
+// (core/group/new_partitions.h).
+#define KP_TAG_KNOWN_PARTITIONS 10150
+void kp_tag_add_known_partitions(struct kp_unknown_tags *tags, int32_t count, struct arena *arena);
+int32_t kp_tag_get_known_partitions(const struct kp_unknown_tags *tags); // 0 if it is absent
+
 // ---- Fetch ----
+
+// Response to a follower, per partition: for how long the segment of these records has not been written.
+#define KP_TAG_SEGMENT_AGE 10151
+void kp_tag_add_segment_age(struct kp_unknown_tags *tags, int64_t ms, struct arena *arena);
+int64_t kp_tag_get_segment_age(const struct kp_unknown_tags *tags); // 0 if it is absent
 
 // Request of a follower: its wall clock. Response to a mirror, per partition that has been purged: the
 // leader's. The reader returns false if it is not told.

@@ -25,7 +25,7 @@ kp_tag_get_rebalances(const struct kp_unknown_tags *tags, struct arena *arena); 
 void kp_tag_add_commit_interval(struct kp_unknown_tags *tags, int64_t ms, struct arena *arena);
 int64_t kp_tag_get_commit_interval(const struct kp_unknown_tags *tags); // -1: unknown
 
-// A flag per topic of such a response: the group has members, and none of them reads the topic.
+// A flag per topic of such a response: nobody reads the topic for this group any more.
 #define KP_TAG_ABANDONED 10093
 
 // Per partition of a ListOffsets response to a search from an offset that has the flag KP_TAG_PROGRESS: the

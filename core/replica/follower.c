@@ -75,6 +75,7 @@ static struct follower_action on_records(const struct follower_position *at,
                                 .high_watermark = r->high_watermark,
                                 .log_start = r->log_start,
                                 .epoch_limit = r->epoch_limit,
+                                .segment_age_ms = r->segment_age_ms,
                                 .stock_leader = r->stock_leader};
     if (ends_in_unconfirmed_records(at, r->log_start)) {
         a.step = FOLLOWER_RESTART;

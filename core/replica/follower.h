@@ -65,6 +65,7 @@ struct follower_response {
     log_offset purged_below;      // the leader's log may lack tombstones and markers below it; -1 not known
     uint32_t purge_count;         // changes when the leader purges more
     struct kp_reach reach;        // of the leader's compaction
+    int64_t segment_age_ms;       // of the leader's segment; 0 young
     log_offset epoch_limit;       // the leader epochs of batches below it may fall; 0 none
     bool stock_leader;            // it is Apache Kafka, or Kraft before 0.2
 };
@@ -101,6 +102,7 @@ struct follower_action {
     log_offset purged_below;   // as in the response that `records` come from
     struct kp_reach reach;     // as in that response
     log_offset epoch_limit;    // as in that response
+    int64_t segment_age_ms;    // likewise
     bool stock_leader;         // as in that response
     const char *full_resync;   // why a log that the leader's start has not passed is given up; or NULL
 };

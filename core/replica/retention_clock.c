@@ -11,7 +11,13 @@ static time_ms carried_forward(struct clock_reading r, int64_t steady_ms)
 
 void retention_clock_init(struct retention_clock *c, struct clock_reading own)
 {
-    *c = (struct retention_clock){.last = own, .jumped_at_ms = own.steady_ms};
+    *c = (struct retention_clock){.last = own, .jumped_at_ms = own.steady_ms, .trusted = own};
+}
+
+void retention_clock_resume(struct retention_clock *c, time_ms stored)
+{
+    if (stored > 0 && stored < c->trusted.wall)
+        c->trusted.wall = stored;
 }
 
 static unsigned slot_for(struct retention_clock *c, node_id id)
@@ -55,6 +61,28 @@ time_ms retention_clock_now(struct retention_clock *c, struct clock_reading own,
     if (witness != RETENTION_TIME_NONE)
         return own.wall - witness > RETENTION_CLOCK_TOLERANCE_MS ? witness : own.wall;
     return own.steady_ms - c->jumped_at_ms >= wait_ms ? own.wall : RETENTION_TIME_NONE;
+}
+
+time_ms retention_clock_trusted(struct retention_clock *c, struct clock_reading own, int64_t wait_ms)
+{
+    time_ms agreed = retention_clock_now(c, own, wait_ms),
+            before = carried_forward(c->trusted, own.steady_ms);
+    if (agreed == RETENTION_TIME_NONE && own.wall - before > RETENTION_CLOCK_TOLERANCE_MS)
+        return before;
+    if (own.wall - before >= RETENTION_JUMP_MS_MIN &&
+        latest_witness(c, own.steady_ms) == RETENTION_TIME_NONE) {
+        c->jump.to = carried_forward(own, c->jumped_at_ms);
+        c->jump.from = (struct clock_reading){before, own.steady_ms};
+    }
+    c->trusted = (struct clock_reading){agreed == RETENTION_TIME_NONE ? own.wall : agreed, own.steady_ms};
+    return c->trusted.wall;
+}
+
+struct clock_jump retention_clock_jump(const struct retention_clock *c, int64_t steady_ms)
+{
+    if (c->jump.to == 0 || steady_ms - c->jump.from.steady_ms > RETENTION_JUMP_REMEMBERED_MS)
+        return (struct clock_jump){0};
+    return (struct clock_jump){c->jump.to, carried_forward(c->jump.from, steady_ms)};
 }
 
 int64_t retention_clock_lead_ms(struct retention_clock *c, struct clock_reading own)

@@ -272,7 +272,8 @@ void leftovers_forget(struct shard *s, const struct shard_type *type)
             continue;
         }
         freed += verdict.bytes;
-        note_forgotten(s, type, &debt, &verdict);
+        if (verdict.kind != LEFTOVER_OVERDUE)
+            note_forgotten(s, type, &debt, &verdict);
         type->forget_leftover(s, l);
         shard_end_step(s);
     }

@@ -20,8 +20,9 @@ struct shard;
 struct shard_type;
 
 enum leftover_kind {
-    LEFTOVER_SPENT, // used once at most
-    LEFTOVER_BRIEF, // used repeatedly, but only for a short time
+    LEFTOVER_SPENT,   // used once at most
+    LEFTOVER_BRIEF,   // used repeatedly, but only for a short time
+    LEFTOVER_OVERDUE, // unused for its whole retention, so that forgetting it is not early
     LEFTOVER_NONE
 };
 

@@ -85,6 +85,7 @@ struct compaction *compaction_begin(const struct compaction_plan *plan, const st
         c->sources[i] = (struct compaction_source){.base = s->base,
                                                    .end = plog__segment_end(log, i),
                                                    .size = s->size,
+                                                   .written = s->written,
                                                    .has_aborted = s->has_aborted,
                                                    .aborted_crc = segment_checksum(s, LAYOUT_TXNINDEX)};
     }

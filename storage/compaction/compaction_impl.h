@@ -19,6 +19,7 @@ struct compaction_failure {
 struct compaction_source {
     log_offset base, end; // its base offset and that of the next segment
     uint64_t size;        // bytes
+    time_ms written;      // as in struct segment
     uint64_t first_pos;   // the pass reads from here on
     bool given_up;        // it holds or precedes damage below the log start
     bool has_aborted;     // it has a .txnindex

@@ -117,7 +117,11 @@ static int write_rest(struct compaction *c, struct errmsg *msg)
     sparse_index_close(s->index, s->base);
     s->max_timestamp = s->index->max_timestamp;
     s->has_aborted = c->output.aborted.count > 0;
+    for (unsigned i = c->output.first_source; i < c->source; i++)
+        s->written = c->sources[i].written > s->written ? c->sources[i].written : s->written;
     int rc = write_buffer(c, true, msg);
+    if (rc == 0) // or else each pass and restart would begin the default retention anew
+        vfs_set_mtime(c->output.files[LAYOUT_LOG], s->written);
     if (rc == 0)
         rc = write_index(c, LAYOUT_INDEX, msg);
     if (rc == 0)

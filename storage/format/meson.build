@@ -3,6 +3,7 @@ storage_sources += files(
   'batch_scan.c',
   'checkpoint.c',
   'checksums.c',
+  'clock_file.c',
   'clean_mark.c',
   'epoch_cache.c',
   'first_batches.c',

@@ -68,6 +68,8 @@ struct log_config {
     int64_t min_compaction_lag_ms;  // min.compaction.lag.ms
     int64_t max_compaction_lag_ms;  // max.compaction.lag.ms
     double min_cleanable_ratio;     // min.cleanable.dirty.ratio
+    bool retention_is_default;      // nobody has set retention.ms, so it also counts from when a segment was
+                                    // written
     bool preallocate;     // preallocate: reserve segment_bytes at creation (size stays what was written)
     bool cleanup_delete;  // cleanup.policy has "delete"
     bool cleanup_compact; // cleanup.policy has "compact"

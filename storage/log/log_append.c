@@ -12,6 +12,7 @@
 #include "core/base/prefetch.h"
 #include "core/record/batch.h"
 #include "storage/log/log_future.h"
+#include "storage/log/log_age.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_prepare.h"
 #include "storage/dir/shm_checkpoint.h"
@@ -196,6 +197,16 @@ static void distrust_after_pause(struct log_loaded *l, struct vfs_file *f, uint6
     l->appended_at = now;
 }
 
+static void note_written(const struct log_loaded *l, struct segment *s, struct vfs_file *f, time_ms now)
+{
+    if (l->age_told_ms <= 0 || l->age_told_ms >= now) {
+        s->written = now;
+        return;
+    }
+    s->written = now - l->age_told_ms;
+    vfs_set_mtime(f, s->written);
+}
+
 static int write_run(struct partition_log *log, struct segment *s, const struct slice *batches,
                      unsigned count, time_ms now, struct errmsg *msg)
 {
@@ -212,6 +223,7 @@ static int write_run(struct partition_log *log, struct segment *s, const struct 
     rc = f->fs->ops->pwritev(f, iov, gather(iov, batches, count), s->size);
     if (rc == 0) {
         file_trust_add(f, s->size, end, now);
+        note_written(log->loaded, s, f, now);
     } else {
         (void)err_set(msg, rc, "cannot write to segment %lld: %s", (long long)s->base, err_text(rc));
         int cut = f->fs->ops->truncate(f, s->size); // nothing of the run stays
@@ -388,6 +400,7 @@ int plog_append_copied(struct partition_log *log, struct slice bytes, time_ms no
         rc = plog_append(log, run, count, PLOG_AS_FOLLOWER | (ready ? PLOG_NO_ROLL : 0), now, &written, msg);
     }
     plog_inherit_epoch_limit(log, 0);
+    plog_inherit_age(log, 0);
     return rc;
 }
 

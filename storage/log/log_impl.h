@@ -95,6 +95,7 @@ struct log_loaded {
     leader_epoch filed_epoch;     // the last epoch in the epoch file, at the load
     log_offset gap_limit;         // see log_gaps.c; -1 none
     log_offset epoch_limit;       // see log_epochs.c; 0 none
+    int64_t age_told_ms;          // plog_inherit_age
     log_offset epoch_limit_told;  // the leader's, for the next append; 0 none
     struct damaged_range patched; // stays stored until the side files have its batches
     struct damaged_range stored;  // the last stored damaged range, as the load has read it

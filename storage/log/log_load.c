@@ -21,7 +21,7 @@ static int add_segments(struct partition_log *log, const struct log_files *files
             return err_set(msg, rc, "cannot stat %s: %s", path, err_text(rc));
         struct segment *s = segment_new(set->base);
         s->size = s->synced = st.size;
-        s->created = st.mtime;
+        s->created = s->written = st.mtime;
         s->has_aborted = set->has[LAYOUT_TXNINDEX];
         log->size += st.size;
         plog__segment_add(log, s);

@@ -70,7 +70,7 @@ static int create_segment(const struct segment_place *at, log_offset base, int64
     if (reserve) // a file system that cannot reserve space goes without
         (void)at->fs->ops->allocate(f, 0, (uint64_t)reserve);
     vfs_file_unref(f);
-    s->created = now;
+    s->created = s->written = now;
     segment_index_make(s);
     *out = s;
     return 0;

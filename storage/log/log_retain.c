@@ -10,6 +10,7 @@
 #include "storage/log/log_age.h"
 #include "storage/log/log_damaged_ranges.h"
 
+#define ARRIVAL_LAG_MS_MIN 60000 // sound timestamps can be older than a very short retention
 #define RESTS_AS_FOLLOWER                                                                                    \
     (-1) // rests_until: nothing is below the log start; the other rules were not applied
 
@@ -59,20 +60,48 @@ static time_ms newest_of(const struct retention *r, unsigned i)
     return plog__age_from(r->log, i, latest, r->rules->now, r->lock);
 }
 
+// An import or a replay brings old timestamps. Whoever has set no retention has not asked to lose those
+// records.
+static time_ms age_from(const struct retention *r, unsigned i)
+{
+    time_ms newest = newest_of(r, i), written = plog__written_at(r->log, i, r->rules->now);
+    return r->log->config->retention_is_default && written > newest ? written : newest;
+}
+
+static bool is_premature(const struct retention *r, unsigned i, time_ms from)
+{
+    const struct plog_premature *p = r->rules->premature;
+    if (!p || plog__segment_end(r->log, i) <= plog__load(&r->log->start))
+        return false;
+    int64_t keep = r->log->config->retention_ms;
+    time_ms written = plog__written_at(r->log, i, r->rules->now);
+    bool had_expired = written - from > keep && written - from > ARRIVAL_LAG_MS_MIN;
+    return (written < p->jumped_to ? p->unjumped : r->now) - (had_expired ? written : from) <= keep;
+}
+
 static unsigned count_by_time(const struct retention *r, unsigned n)
 {
     const struct log_loaded *l = r->log->loaded;
+    struct plog_premature *premature = r->rules->premature;
     int64_t keep = r->log->config->retention_ms;
     if (keep < 0 || !r->log->config->cleanup_delete)
         return n;
-    while (n < l->count && may_go(r, n)) {
-        time_ms newest = newest_of(r, n);
-        if (r->now - newest <= keep) {
+    for (unsigned i = n; i < l->count && may_go(r, i); i++) {
+        time_ms from = age_from(r, i);
+        if (r->now - from <= keep) {
             if (r->rules->kept_for)
-                *r->rules->kept_for = newest;
+                *r->rules->kept_for = from;
             break;
         }
-        n++;
+        log_offset end = plog__segment_end(r->log, i);
+        bool is_early = is_premature(r, i, from);
+        if (is_early && (n < i || end > premature->limit)) {
+            premature->held_to = end;
+        } else if (n == i) {
+            n++;
+            if (is_early)
+                premature->has_chosen_any = true;
+        }
     }
     return n;
 }
@@ -102,7 +131,7 @@ static time_ms rest_of(const struct retention *r)
         return 0;
     if (r->log->loaded->count == 0 || keep < 0 || !r->log->config->cleanup_delete)
         return INT64_MAX;
-    time_ms newest = newest_of(r, 0);
+    time_ms newest = age_from(r, 0);
     return newest > INT64_MAX - keep ? INT64_MAX : newest + keep;
 }
 

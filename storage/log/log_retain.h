@@ -14,8 +14,17 @@ struct plog_expired {
     unsigned count; // 0: none, and the other fields mean nothing
     log_offset from, to;
     uint64_t bytes;
-    time_ms newest;  // from which retention.ms has counted the age of the last one; only for that rule
+    time_ms newest;  // of the records in the last one; only for that rule
     time_ms written; // when the last one was begun, or last written if the log was loaded since
+};
+
+// A segment expires *prematurely* if it had expired on arrival, or if only a jump of the clock makes it old.
+struct plog_premature {
+    time_ms jumped_to;   // segments that were written before this time
+    time_ms unjumped;    // are judged by this one; both 0 without a jump
+    log_offset limit;    // such segments go only up to here
+    log_offset held_to;  // out: where those end that the limit holds back; 0 none
+    bool has_chosen_any; // out
 };
 
 struct plog_retention {
@@ -24,7 +33,8 @@ struct plog_retention {
     log_offset high_watermark; // nothing at or above it goes
     bool only_below_start;     // ignore retention.ms and retention.bytes; the log start does not move
     time_ms *kept_for;         // may be NULL; takes the time of the segment at which retention.ms has stopped
-    struct plog_expired *expired; // may be NULL; zeros for each rule, which take what is chosen
+    struct plog_expired *expired;     // may be NULL; zeros for each rule, which take what is chosen
+    struct plog_premature *premature; // may be NULL
 };
 
 // Retention by start offset, time and size, in two steps that release `lock` for the disk, as in

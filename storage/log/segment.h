@@ -51,6 +51,7 @@ struct segment {
     uint64_t size;           // bytes of the .log that count
     uint64_t synced;         // of them on disk
     time_ms created;         // wall clock when it was begun (modification time of the file after a restart)
+    time_ms written;         // when its last record reached the partition; the file's modification time
     time_ms first_timestamp; // largest timestamp of its first batch; SEGMENT_TIME_UNKNOWN
     time_ms max_timestamp;   // closed segment: largest timestamp, -1 none, SEGMENT_TIME_UNKNOWN
     struct file_slot file;   // of the .log

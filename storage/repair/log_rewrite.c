@@ -181,6 +181,7 @@ static unsigned exchange(struct plog_patch *p, struct partition_log *log, struct
     unsigned i = plog__segment_index(log, p->segment);
     struct segment *old = l->segments[i];
     fresh->created = old->created;
+    fresh->written = old->written;
     fresh->max_timestamp = fresh->index->max_timestamp;
     log->size += fresh->size;
     if (p->separate) {

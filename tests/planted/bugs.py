@@ -467,6 +467,13 @@ BUGS = [
     Bug('stored-start-passes-the-recovery-point', JOURNAL, 'log_journal_is_needed_by(log) && start >', 'false && start >',
         JOURNAL_TESTS),
 
+    # Defaults
+    Bug('offset-expires-before-its-records', 'core/group/expiry.c', 'o->offset < start;', 'o->offset <= start;', 'tests/unit/core/group/test_group expiry'),
+    Bug('offsets-expire-by-one-clock', 'core/group/expiry.c', 's->wall - s->wall_lead_ms', 's->wall', 'tests/unit/core/group/test_group expiry'),
+    Bug('commit-makes-new-partitions-old', 'core/group/offset_requests.c', 'stored && stored->known_partitions > 0 ?', 'false ?',
+        'tests/unit/core/group/test_group new_partitions'),
+    Bug('stored-time-ignored', 'core/replica/retention_clock.c', 'c->trusted.wall = stored;', ';', 'tests/unit/core/replica/test_replica retention_clock'),
+
     # Locks
     Bug('locks-taken-in-reverse', 'core/server/upkeep/upkeep.c', 'mutex_lock(&p->io_lock); mutex_lock(&p->lock);',
         'mutex_lock(&p->lock); mutex_lock(&p->io_lock);', BROKER_FILES),

@@ -148,7 +148,7 @@ void controller_describe_history(struct controller *c, const struct kp_describe_
             .what = kinds[e->type]->describe(c, e),
             .new_topic = arena_dup_slice(c->arena, new_topic),
             .is_deleted = new_topic.len > 0 && !image_topic(c->image, event_new_topic(c->image, e->id))};
-        entry->is_routine = removal_is_routine(c->image, e);
+        entry->is_routine = removal_is_routine(c->image, e) || offsets_change_is_routine(c->image, e);
         entry->has_expired = !slice_is_null(event_detail(c->image, e->id, SLICE_LIT(REMOVAL_EXPIRED)));
         struct slice joined = event_detail(c->image, e->id, REMOVAL_JOINED_KEY);
         entry->joined_ms = private_state_take_number(&joined);

@@ -14,8 +14,8 @@
 
 enum event_type {
     EVENT_TOPIC_DELETED,
-    EVENT_RECORDS_REMOVED, // by DeleteRecords or a lowered retention
-    EVENT_OFFSETS_CHANGED, // a group's offsets were reset or deleted
+    EVENT_RECORDS_REMOVED, // by DeleteRecords, a lowered retention, or a premature expiry
+    EVENT_OFFSETS_CHANGED, // a group's offsets were reset or deleted, or have expired
     EVENT_TYPES
 };
 // As it is stored and sent.
@@ -40,6 +40,8 @@ struct event {
     struct slice subject; // name of the topic or the group
     struct slice by;      // principal, as TYPE:NAME
 };
+
+#define EVENT_BY_RETENTION SLICE_LIT("retention") // in place of a principal, if time has removed something
 
 // Appends the two records that store an event, or change its state or time.
 void event_store(struct record_list *records, const struct event *e);

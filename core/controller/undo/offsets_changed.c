@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The event of a group's offsets that were reset or deleted.
+// The event of a group's offsets that were reset or deleted, or have expired.
 //
 // The group's coordinator reports the change once it is committed, with the former offsets (positions.h). An
 // undo only marks the event. The coordinator then writes them again, or refuses, and reports which it did.
@@ -14,7 +14,6 @@
 #include "core/protocol/gen/report_history_request.h"
 #include "core/security/authorize.h"
 
-#define DETAIL_CHANGE SLICE_LIT("change")         // struct offsets_change
 #define DETAIL_PARTITIONS SLICE_LIT("partitions") // COUNT [TOPIC-ID]: the topic, if there is only one
 #define DETAIL_REFUSED SLICE_LIT("refused")       // why the latest undo was
 
@@ -76,6 +75,8 @@ static struct slice describe_in(struct controller *c, const struct event *e, con
     static const char *const deeds[] = {[CHANGE_RESET] = "was reset in",
                                         [CHANGE_OFFSETS_DELETED] = "had its offsets deleted in",
                                         [CHANGE_GROUP_DELETED] = "was deleted, with its offsets in",
+                                        [CHANGE_EXPIRED] = "had its offsets expire in",
+                                        [CHANGE_OUTLIVED] = "had its offsets expire after their records in",
                                         [CHANGE_SEVERAL] = "was changed several times in"};
     struct offsets_change change = change_of(c, e);
     return slice_str(arena_printf(c->arena, "group %.*s %s %s%s%s%s", SLICE_ARG(e->subject),

@@ -427,7 +427,8 @@ const char *positions_leaderless_partition(const struct image *image, const stru
 
 // ---- the event of a group
 
-static const char *const change_names[] = {"reset", "offsets_deleted", "group_deleted", "several"};
+static const char *const change_names[] = {"reset",   "offsets_deleted", "group_deleted",
+                                           "expired", "outlived",        "several"};
 
 struct slice offsets_change_format(struct offsets_change change, struct arena *arena)
 {
@@ -447,6 +448,14 @@ bool offsets_change_parse(struct slice text, struct offsets_change *out)
     out->forward = private_state_take_number(&text);
     out->back = private_state_take_number(&text);
     return out->series >= 0;
+}
+
+bool offsets_change_is_routine(const struct image *image, const struct event *e)
+{
+    struct offsets_change change;
+    return e->type == EVENT_OFFSETS_CHANGED &&
+           offsets_change_parse(event_detail(image, e->id, DETAIL_CHANGE), &change) &&
+           change.kind == CHANGE_OUTLIVED;
 }
 
 partition_id positions_shard_of(const struct image *image, struct slice group)

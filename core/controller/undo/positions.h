@@ -134,7 +134,15 @@ const char *positions_leaderless_partition(const struct image *image, const stru
 #define DETAIL_ATTEMPT "attempt" // the metadata offset of the latest undo
 #define DETAIL_TOPIC "topic "    // followed by the id of a deleted topic: that of the one in its place
 
-enum offsets_change_kind { CHANGE_RESET, CHANGE_OFFSETS_DELETED, CHANGE_GROUP_DELETED, CHANGE_SEVERAL };
+enum offsets_change_kind {
+    CHANGE_RESET,
+    CHANGE_OFFSETS_DELETED,
+    CHANGE_GROUP_DELETED,
+    CHANGE_EXPIRED,  // although the records may still be stored
+    CHANGE_OUTLIVED, // they expired after their records, so an undo gains nothing
+    CHANGE_SEVERAL   // also any kind of a later release
+};
+#define DETAIL_CHANGE SLICE_LIT("change") // struct offsets_change
 
 struct offsets_change {
     enum offsets_change_kind kind;
@@ -144,6 +152,7 @@ struct offsets_change {
 };
 struct slice offsets_change_format(struct offsets_change change, struct arena *arena);
 bool offsets_change_parse(struct slice text, struct offsets_change *out);
+bool offsets_change_is_routine(const struct image *image, const struct event *e); // false for other types
 
 // The shard of a group; -1 without __consumer_offsets.
 partition_id positions_shard_of(const struct image *image, struct slice group);

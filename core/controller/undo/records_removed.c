@@ -23,12 +23,14 @@ static struct removals removals_of(struct controller *c, struct slice name, stru
 }
 
 // An earlier lowered retention may be undone too, so what that has replaced counts.
-static void store_former_retention(struct controller *c, const struct image_topic *t, log_offset id,
-                                   struct record_list *records)
+static void store_former_retention(struct controller *c, const struct image_topic *t,
+                                   const struct event *added, struct record_list *records)
 {
     struct cleanup_change now =
         protected_topics__change_of(c, t, &(struct config_edits){.layer = CONFIG_SOURCE_TOPIC});
     struct former_retention former = {now.age.former, now.size.former, now.was_compacted};
+    if (slice_equal(added->by, EVENT_BY_RETENTION)) // that age is what has removed the records
+        former.ms = INT64_MAX;
     struct removals all = removals_of(c, topic_name(t), topic_id(t));
     for (const struct event *e = all.events; e < all.events + all.count; e++) {
         if (removal_is_trim(c->image, e))
@@ -38,7 +40,7 @@ static void store_former_retention(struct controller *c, const struct image_topi
         former.bytes = earlier.bytes > former.bytes ? earlier.bytes : former.bytes;
         former.is_compacted |= earlier.is_compacted;
     }
-    event_set_detail(records, id, SLICE_LIT("former"),
+    event_set_detail(records, added->id, SLICE_LIT("former"),
                      slice_str(arena_printf(c->arena, "%lld %lld %d", (long long)former.ms,
                                             (long long)former.bytes, former.is_compacted)));
 }
@@ -58,7 +60,7 @@ static struct event begin_event(struct controller *c, const struct image_topic *
     if (round > 0)
         event_set_detail(records, e.id, REMOVAL_ROUND_KEY,
                          slice_str(arena_printf(c->arena, "%lld", (long long)round)));
-    store_former_retention(c, t, e.id, records);
+    store_former_retention(c, t, &e, records);
     positions_include_share_groups(records, c->image, &e, began);
     return e;
 }
@@ -312,7 +314,10 @@ static void describe_trims(const struct image *image, const struct event *e, str
         partitions += p.trims > 0;
         is_routine |= removed_ranges_are_open(&p.ranges);
     }
-    if (is_routine)
+    if (slice_equal(e->by, EVENT_BY_RETENTION))
+        strbuf_printf(text, " had records expire early in %s, by old timestamps or a jump of the clock",
+                      units_count(partitions, "partition").text);
+    else if (is_routine)
         strbuf_printf(text, " is trimmed again and again in %s", units_count(partitions, "partition").text);
     else
         strbuf_printf(text, " was trimmed by %s in %s", units_count(offsets, "offset").text,

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reports the offsets that a reset or a deletion has replaced, and writes them again for an undo.
+// Reports the offsets that a reset, a deletion or their expiry has replaced, and writes them again for an
+// undo.
 //
 // The report follows the commit of the change, and the client does not wait for it. So no event stands for a
 // change that did not happen, but a change has no event if the shard is lost before its report is accepted.
@@ -12,6 +13,8 @@
 
 #define POSITION_BYTES_MIN 8 // in a text, without metadata
 #define REPETITION_MS 1000
+#define BRIEF_EXPIRIES_PERIOD_US 600000000
+#define BRIEF_EXPIRIES_PER_PERIOD 10
 #define WARNINGS_PERIOD_US 60000000
 #define WARNINGS_PER_PERIOD 10
 
@@ -80,12 +83,21 @@ static void warn_of_no_event(struct shard *s, struct slice group, const char *re
                  AUDIT_TEXT(group), reason);
 }
 
+// Some applications leave several groups behind each second. An event for each would keep the controller
+// busy.
+static bool is_one_of_a_flood(struct shard *s, const struct shard_call *call, const struct former_offsets *f)
+{
+    return !call && f->change.short_lived &&
+           !log_limit_allow(&group_shard_of(s)->history.brief_expiries, (mono_us)s->now * 1000,
+                            BRIEF_EXPIRIES_PERIOD_US, BRIEF_EXPIRIES_PER_PERIOD, NULL);
+}
+
 void former_offsets_report(struct shard *s, const struct shard_call *call, struct slice group,
                            const struct former_offsets *f)
 {
     struct slice *texts = NULL;
     int32_t count = 0;
-    if (!has_offset(&f->list) || is_repetition(s, f))
+    if (!has_offset(&f->list) || is_repetition(s, f) || is_one_of_a_flood(s, call, f))
         return;
     if (history_reports_are_backed_up(&group_shard_of(s)->history)) {
         warn_of_no_event(s, group, "too many changes wait for the controller");
@@ -99,8 +111,10 @@ void former_offsets_report(struct shard *s, const struct shard_call *call, struc
     struct history_report *r =
         history_report_create(-1, REPORT_CHANGE, offsets_change_format(f->change, &s->scratch), texts, count);
     r->request.subject = group.len > 0 ? arena_dup_slice(&r->arena, group) : SLICE_LIT("");
-    r->request.principal = slice_str(arena_printf(
-        &r->arena, "%.*s:%.*s", SLICE_ARG(call->ctx->principal_type), SLICE_ARG(call->ctx->principal_name)));
+    r->request.principal =
+        call ? slice_str(arena_printf(&r->arena, "%.*s:%.*s", SLICE_ARG(call->ctx->principal_type),
+                                      SLICE_ARG(call->ctx->principal_name)))
+             : EVENT_BY_RETENTION;
     history_report_send(s, r);
 }
 

@@ -31,6 +31,7 @@ struct offset_history {
 
     struct recent_change recent[RECENT_CHANGES]; // by digest
     struct log_limit warnings;                   // about changes without an event
+    struct log_limit brief_expiries;             // reports of short-lived groups that have expired
 
     struct hmap undos;       // event id -> struct group_undo
     struct hmap topics;      // event id -> struct topic_event
@@ -81,7 +82,8 @@ struct former_offsets former_offsets_begin(struct shard *s, const struct group *
 void former_offsets_add(struct former_offsets *f, struct uuid topic, partition_id index,
                         const struct committed_offset *o);
 void former_offsets_add_all(struct former_offsets *f, const struct group *g);
-// After the change has been written. Reports nothing unless the group had one of these offsets.
+// After the change has been written. Reports nothing unless the group had one of these offsets. `call` is
+// NULL for an expiry.
 void former_offsets_report(struct shard *s, const struct shard_call *call, struct slice group,
                            const struct former_offsets *f);
 

@@ -2,12 +2,16 @@
 // Drives one shard: runs its steps, timers and jobs, and queues its answers.
 #include "core/server/coordinator/host.h"
 
+#include <stdlib.h>
+
 #include "core/base/mem.h"
 #include "core/server/broker/data_plane.h"
+#include "core/server/replicas/replica_retention.h"
 
 #define LOAD_WAIT_MS 500    // a request waits this long for a load, which usually spares the client a backoff
 #define TIMERS_PER_TURN 64  // so that a mass expiry does not hold up the loop
 #define SLEEP_MS_MAX 600000 // of the host's timer
+#define WALL_JUDGED_MS 1000 // between two calls that take a lock of the whole node
 #define JOB_SLICE_US 10000  // jobs take turns on their thread
 
 static struct visit *visit_at(struct list_node *n)
@@ -103,6 +107,10 @@ void host_begin_step(struct host *h)
     if (h->stalled) // members cannot renew their sessions now, so none may expire
         h->clock_lag = host_now(h) - s->now;
     s->now = host_now(h) - h->clock_lag;
+    if (llabs(s->wall - h->wall_judged) >= WALL_JUDGED_MS) { // also at once after a jump
+        s->wall_lead_ms = replica_retention_distrust_ms(h->loop->coordinator->broker->replicas);
+        h->wall_judged = s->wall;
+    }
 }
 
 static void wait_for(struct host *h, struct visit *v, int64_t ms)
@@ -287,6 +295,7 @@ void host_activate(struct host *h, struct shard *loaded, log_offset log_end)
     h->shard = loaded;
     // The end of the loaded log may not be committed yet, so it is awaited like a write.
     h->committed = h->awaited = h->sync_position = 0;
+    h->wall_judged = 0;
     h->written = SHARD_POSITION_LOADED;
     h->log_end = h->loaded_end = log_end;
     host_begin_step(h);

@@ -70,6 +70,7 @@ struct host {
     int16_t stalled;         // the error for writes while the log cannot be written, or KE_NONE
     int64_t charged;         // of the shard's bytes, to the budget
     int64_t clock_lag;       // milliseconds for which the shard's clock has stood still
+    time_ms wall_judged;     // when the shard's wall_lead_ms was set
 
     // Journal positions: committed <= awaited <= written.
     uint64_t committed, awaited, written;

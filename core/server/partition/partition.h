@@ -192,6 +192,7 @@ struct partition_read {
         log_offset below, purge_below, clean_offset;
     } reach;                      // at that moment, as in struct log_reach
     log_offset epoch_limit;       // for a replica that reads below it; else 0
+    int64_t segment_age_ms;       // for a follower; see plog_age_to_tell
     int64_t delete_retention_ms;  // of the topic, with `purge`
     struct plog_aborted *aborted; // mem_alloc, NULL none
 };

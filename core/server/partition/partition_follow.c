@@ -17,6 +17,7 @@
 #include "storage/log/log_reach.h"
 #include "storage/log/log_prepare.h"
 #include "storage/dir/log_synced.h"
+#include "storage/log/log_age.h"
 
 // Needs no lock: a thread that is stuck on a stalled disk may hold it for ever.
 static bool is_offline(const struct partition *p, struct errmsg *why)
@@ -120,6 +121,7 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
     p->damage.full_resync = NULL;
     plog_purge_inherit(p->log, a->purged_below, a->records);
     plog_inherit_epoch_limit(p->log, a->epoch_limit);
+    plog_inherit_age(p->log, a->segment_age_ms);
     int err = plog_append_copied(p->log, a->records, now, why);
     if (err == 0) {
         partition_extend_tail_locked(p, &a->records, 1);

@@ -15,6 +15,7 @@
 #include "core/server/partition/tier/remote_read.h"
 #include "storage/format/producer_state.h"
 #include "storage/repair/log_patch.h"
+#include "storage/log/log_age.h"
 
 #define STUCK_MS 750
 #define STUCK_CONSUMER_READS 3
@@ -429,6 +430,7 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
     }
     if (follower && out->range.len > 0) {
         partition_state_sent(&p->state, args->replica, out->range.len);
+        out->segment_age_ms = plog_age_to_tell(p->log, out->range.next_offset - 1, now);
     }
     if (!reader_is_replica(args->reader) && out->error == KE_NONE) {
         tell_end(p, out);

@@ -140,6 +140,7 @@ struct topic_rules *topic_rules_make(const struct image *image, const struct bro
     log.index_interval_bytes = c.index_interval_bytes;
     log.retention_bytes = c.retention_bytes;
     log.retention_ms = c.retention_ms;
+    log.retention_is_default = !config_is_set(&chain, CONFIG_KIND_TOPIC, "retention.ms");
     log.flush_messages = must_keep_up_with_synced_topics(image, &chain, topic) ? 1 : c.flush_messages;
     log.flush_ms = c.flush_ms;
     log.file_delete_delay_ms = c.file_delete_delay_ms;

@@ -32,6 +32,7 @@ server_sources += files(
   'undo/kept_eviction.c',
   'undo/kept_expiry.c',
   'undo/kept_reports.c',
+  'undo/premature_expiry.c',
   'undo/replica_kept.c',
   'undo/replica_removed.c',
   'undo/replica_undo.c',

@@ -82,10 +82,11 @@ struct replica_manager {
     struct pending_deletion *pending_deletions; // to be removed later
     atomic_bool timed_flush;                    // some topic has flush.ms: look every second
 
-    struct replica_aside *aside;                 // sums of what is set aside
-    struct replica_kept *kept;                   // what is kept for an undo
-    struct replica_retention *retention;         // the clocks that retention goes by
-    struct retention_report *retention_report;   // what it has deleted too early
+    struct replica_aside *aside;               // sums of what is set aside
+    struct replica_kept *kept;                 // what is kept for an undo
+    struct replica_retention *retention;       // the clocks that retention goes by
+    struct retention_report *retention_report; // what it has deleted too early
+    struct premature_expiries *premature_expiries;
     struct unacknowledged_tails *unacknowledged; // as the last process has left them; constant
 
     // Directories for replicas that are not here yet (replica_placement.c).

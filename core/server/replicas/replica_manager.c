@@ -15,6 +15,7 @@
 #include "core/server/replicas/retention_report.h"
 #include "core/server/replicas/unacknowledged_tails.h"
 #include "core/server/partition/traffic.h"
+#include "core/server/replicas/undo/premature_expiry.h"
 
 #define OPEN_FILES_MAX 8192  // descriptors kept open without being in use, where nothing is said
 #define CLOSED_PER_THREAD 64 // fewer logs are not worth a thread
@@ -72,6 +73,7 @@ int replica_manager_open(struct broker_env *env, struct replica_manager **out, s
     replica_removed_open(m);
     m->retention = replica_retention_create(m);
     m->retention_report = retention_report_create();
+    m->premature_expiries = premature_expiries_create();
     m->files =
         file_cache_new(env->settings->open_files_max > 0 ? env->settings->open_files_max : OPEN_FILES_MAX);
     file_cache_borrow_from(m->files, env->settings->file_lender);
@@ -90,6 +92,7 @@ int replica_manager_open(struct broker_env *env, struct replica_manager **out, s
         (void)replica_manager_close(m, LOG_DIR_SAME_EPOCH, NULL);
         return err;
     }
+    replica_retention_load_time(m);
     m->unacknowledged = unacknowledged_tails_take(m);
     start_writers(m);
     m->opened = true;
@@ -330,6 +333,7 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
     }
     replica_retention_destroy(m->retention);
     retention_report_destroy(m->retention_report);
+    premature_expiries_destroy(m->premature_expiries);
     replica_removed_close(m);
     replica_kept_destroy(m->kept);
     replica_aside_destroy(m->aside);

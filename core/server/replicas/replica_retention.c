@@ -10,7 +10,9 @@
 #include "core/server/partition/tier/partition_tier.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/retention_report.h"
+#include "core/server/replicas/undo/premature_expiry.h"
 #include "core/server/replicas/undo/replica_removed.h"
+#include "storage/format/clock_file.h"
 #include "storage/log/log_retain.h"
 
 #define AHEAD_MS_MIN 60000 // a record time that is less far ahead is not worth a warning
@@ -64,12 +66,61 @@ int64_t replica_retention_clock_lead_ms(struct replica_manager *m)
     return lead_ms;
 }
 
-// The time by which retention applies. A short retention shortens the wait, which would fill the disk.
-static time_ms agreed_time(struct replica_manager *m, int64_t retention_ms)
+int64_t replica_retention_distrust_ms(struct replica_manager *m)
 {
     struct replica_retention *r = m->retention;
     mutex_lock(&r->lock);
     struct clock_reading own = reading_of(m, node_wall(m->env->node));
+    time_ms trusted = retention_clock_trusted(&r->clock, own, r->wait_ms);
+    mutex_unlock(&r->lock);
+    return own.wall - trusted;
+}
+
+// A failure leaves an older time, with which retention is only late after the next start.
+static void store_time(struct replica_manager *m, bool durable)
+{
+    time_ms now = node_wall(m->env->node), trusted = now - replica_retention_distrust_ms(m);
+    for (unsigned i = 0; i < m->dirs_count; i++)
+        if (replica_manager_dir_is_online(m, i))
+            (void)clock_file_write(m->env->vfs, log_dir_path(m->dirs[i].dir), trusted, durable);
+}
+
+void replica_retention_store_time(struct replica_manager *m)
+{
+    store_time(m, true);
+}
+
+void replica_retention_load_time(struct replica_manager *m)
+{
+    time_ms stored = 0;
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        time_ms time = replica_manager_dir_is_online(m, i)
+                           ? clock_file_read(m->env->vfs, log_dir_path(m->dirs[i].dir))
+                           : 0;
+        stored = time > stored ? time : stored;
+    }
+    mutex_lock(&m->retention->lock);
+    retention_clock_resume(&m->retention->clock, stored);
+    mutex_unlock(&m->retention->lock);
+    if (stored == 0)
+        store_time(m, false);
+    int64_t ahead_ms = replica_retention_distrust_ms(m);
+    if (ahead_ms >= RETENTION_JUMP_MS_MIN)
+        log_info(m->env->log, "log",
+                 "the clock is far ahead of the last run; retention believes it after a wait, or once "
+                 "another node agrees",
+                 "ahead_ms=%lld wait_ms=%lld", (long long)ahead_ms, (long long)m->retention->wait_ms);
+}
+
+// A short retention shortens the wait, which would fill the disk. A replica with peers will hear of one soon.
+time_ms replica_retention_time(struct replica_manager *m, bool has_peers, int64_t retention_ms)
+{
+    struct replica_retention *r = m->retention;
+    if (retention_ms < 0)
+        return node_wall(m->env->node);
+    mutex_lock(&r->lock);
+    struct clock_reading own = reading_of(m, node_wall(m->env->node));
+    time_ms trusted = retention_clock_trusted(&r->clock, own, r->wait_ms);
     time_ms agreed =
         retention_clock_now(&r->clock, own, retention_ms < r->wait_ms ? retention_ms : r->wait_ms);
     bool delayed = agreed != RETENTION_TIME_NONE && agreed < own.wall;
@@ -79,12 +130,7 @@ static time_ms agreed_time(struct replica_manager *m, int64_t retention_ms)
     if (is_news)
         log_warn(m->env->log, "log", "this node's clock is ahead of all others; retention uses their time",
                  "ahead_ms=%lld", (long long)(own.wall - agreed));
-    return agreed;
-}
-
-time_ms replica_retention_time(struct replica_manager *m, bool has_peers, int64_t retention_ms)
-{
-    return has_peers && retention_ms >= 0 ? agreed_time(m, retention_ms) : node_wall(m->env->node);
+    return agreed == RETENTION_TIME_NONE && !has_peers ? trusted : agreed;
 }
 
 time_ms replica_retention_time_locked(struct replica_manager *m, const struct partition *p)
@@ -105,6 +151,18 @@ void replica_retention_note_kept_locked(struct replica_manager *m, const struct 
                  "log=%s-%d ahead_ms=%lld", plog_topic(p->log), p->index, (long long)(newest - now));
 }
 
+static struct plog_premature premature_rules_locked(struct replica_manager *m, const struct partition *p,
+                                                    time_ms expiry_time)
+{
+    MUST_HOLD(&p->lock);
+    mutex_lock(&m->retention->lock);
+    struct clock_jump jump = retention_clock_jump(&m->retention->clock, reading_of(m, 0).steady_ms);
+    mutex_unlock(&m->retention->lock);
+    return (struct plog_premature){.jumped_to = jump.to,
+                                   .unjumped = jump.unjumped,
+                                   .limit = premature_expiry_limit_locked(p, expiry_time)};
+}
+
 int replica_retention_step_locked(struct replica_manager *m, struct partition *p,
                                   struct plog_pending_deletion *out, struct wake_list *wl)
 {
@@ -119,17 +177,24 @@ int replica_retention_step_locked(struct replica_manager *m, struct partition *p
                                    .only_below_start = !partition_may_locked(p, WORK_LEAD | WORK_CLEAN) ||
                                                        partition_starts_remotely_locked(p) ||
                                                        replica_removed_awaits_range_locked(p)};
-    if (!rules.only_below_start)
+    struct plog_premature premature = {0};
+    if (!rules.only_below_start) {
         rules.expiry_time = replica_retention_time_locked(m, p);
+        premature = premature_rules_locked(m, p, rules.expiry_time);
+        rules.premature = &premature;
+    }
     unsigned count;
     int err = plog_retain_begin(p->log, &rules, &p->lock, &count, NULL);
     replica_retention_note_kept_locked(m, p, kept_for);
+    if (premature.held_to > plog_start_offset(p->log))
+        premature_expiry_add_locked(m->premature_expiries, p, premature.held_to);
     if (count == 0 && partition_is_outdated_locked(p))
         (void)partition_load_locked(p);
     if (count == 0)
         return err != 0 ? err : partition_save_log_start_locked(p);
     retention_report_locked(m, p, expired);
-    if (!rules.only_below_start && plog_start_offset(p->log) > p->state.log_start)
+    if (!rules.only_below_start && !premature.has_chosen_any &&
+        plog_start_offset(p->log) > p->state.log_start)
         replica_removed_end_ranges_locked(p, p->state.log_start);
     // Requests that are served during the renames must see the same start as the log.
     if (!rules.only_below_start && partition_state_log_start(&p->state, plog_start_offset(p->log)))

@@ -13,6 +13,13 @@ struct wake_list;
 struct replica_retention *replica_retention_create(struct replica_manager *m);
 void replica_retention_destroy(struct replica_retention *r);
 
+// These read and write the trusted time in the log directories, and block. Call the first once they are open.
+#define RETENTION_STORE_TIME_EVERY_MS 600000
+void replica_retention_load_time(struct replica_manager *m);
+void replica_retention_store_time(struct replica_manager *m);
+// By how much the node's clock is ahead of the time that it trusts.
+int64_t replica_retention_distrust_ms(struct replica_manager *m);
+
 // Another node's wall clock has just shown `wall`.
 void replica_retention_witness(struct replica_manager *m, node_id id, time_ms wall);
 // How far this node's clock is ahead of the latest clock of any other node; 0 if they agree or none is known.

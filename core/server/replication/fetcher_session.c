@@ -196,6 +196,7 @@ static void act_on_answer(struct followed *e, const struct kp_fetch_response_par
     response.purged_below = purged.below;
     response.purge_count = purged.count;
     response.reach = kp_tag_get_reach(&p->unknown_tags);
+    response.segment_age_ms = kp_tag_get_segment_age(&p->unknown_tags);
     response.epoch_limit = kp_tag_get_epoch_limit(&p->unknown_tags);
     struct errmsg why;
     why.text[0] = '\0';

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads the high watermarks of local partitions, and sends one call for each topic and other leader.
+// Reads the offsets of local partitions, and sends one call for each topic and other leader.
 #include "core/server/share/end_offsets.h"
 
 #include <stdlib.h>
@@ -14,6 +14,7 @@
 
 #define AS_CONSUMER (-1) // replica id
 #define TIME_LATEST (-1)
+#define TIME_EARLIEST (-2)
 #define EPOCH_UNCHECKED (-1)
 
 struct wanted {
@@ -62,7 +63,7 @@ static void build_request(void *request, struct broker_call *const *calls, int32
             t->partitions[t->partitions_count++] = (struct kp_list_offsets_request_list_offsets_partition){
                 .partition_index = item_at(it)->partition,
                 .current_leader_epoch = EPOCH_UNCHECKED,
-                .timestamp = TIME_LATEST};
+                .timestamp = c->lookup->wants_starts ? TIME_EARLIEST : TIME_LATEST};
         }
     }
 }
@@ -107,13 +108,16 @@ const struct broker_api end_offsets_api = {
     .done = call_done,
 };
 
-static log_offset local_end(struct broker_loop *loop, const struct end_offset *item)
+static log_offset local_offset(struct broker_loop *loop, const struct end_offset_lookup *lookup,
+                               const struct end_offset *item)
 {
     struct partition *p =
         partition_cache_find(&loop->partitions, loop->broker->replicas, item->topic_id, item->partition);
     if (!p)
         return -1;
     struct partition_snapshot s = partition_snapshot(p);
+    if (lookup->wants_starts)
+        return s.error == KE_NONE ? s.log_start : -1;
     return s.error == KE_NONE && s.knows_end ? s.high_watermark : -1;
 }
 
@@ -145,7 +149,7 @@ static struct topic_call *ask(struct broker_loop *loop, struct end_offset_lookup
     const struct image_topic *t = image_topic(loop->image, w->item->topic_id);
     const struct image_partition *p = t ? topic_partition(t, w->item->partition) : NULL;
     bool is_local = p && p->leader == loop->broker->settings.id;
-    w->item->offset = is_local ? local_end(loop, w->item) : -1;
+    w->item->offset = is_local ? local_offset(loop, lookup, w->item) : -1;
     if (!p || is_local || p->leader == LEADER_NONE)
         return calls;
     struct topic_call *c = calls;

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Asks the leaders of partitions for their high watermarks, from which the lag of share groups is computed.
+// Asks the leaders of partitions for their high watermarks, from which the lag of share groups is computed,
+// or for their log starts, by which offsets expire.
 #ifndef KRAFT_SERVER_SHARE_END_OFFSETS_H
 #define KRAFT_SERVER_SHARE_END_OFFSETS_H
 
@@ -23,6 +24,7 @@ struct end_offset {
 struct end_offset_lookup {
     struct end_offset *items; // in any order; a partition may be named many times
     int32_t count;
+    bool wants_starts; // instead of the high watermarks
     void (*done)(
         struct end_offset_lookup *lookup); // once, in bounded time; possibly inside end_offsets_look_up
     int32_t outstanding;                   // private

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// Performs the group coordinator's actions: takes each partition to its share coordinator, and reports
-// to the controller.
+// Performs the group coordinator's actions: takes each partition to its share coordinator, asks
+// for log starts, and reports to the controller.
 #include "core/server/share/group_service.h"
 
 #include "core/base/mem.h"
+#include "core/group/expiry.h"
 #include "core/group/group.h"
 #include "core/group/undo/history_report.h"
 #include "core/group/share/share_requests.h"
@@ -58,11 +59,51 @@ static void report_done(void *data, int16_t error)
     coordinator_action_done(&r->base);
 }
 
+// In the query's arena.
+struct start_lookup {
+    struct end_offset_lookup lookup;
+    struct node_task begin;
+    struct broker_loop *loop;
+    struct log_start_query *query;
+};
+
+static void starts_found(struct end_offset_lookup *lookup)
+{
+    struct log_start_query *q = LIST_ENTRY(lookup, struct start_lookup, lookup)->query;
+    for (int32_t i = 0; i < lookup->count; i++)
+        q->starts[i] = lookup->items[i].offset;
+    coordinator_action_done(&q->base);
+}
+
+static void begin_cb(struct node_task *t)
+{
+    struct start_lookup *l = LIST_ENTRY(t, struct start_lookup, begin);
+    end_offsets_look_up(l->loop, &l->lookup, &l->query->arena);
+}
+
+// Local partitions answer at once, and the step that has started the action has not ended yet.
+static void look_up_starts_soon(struct broker_loop *loop, struct log_start_query *q)
+{
+    struct end_offset *items = arena_alloc(&q->arena, (size_t)q->partitions.count * sizeof *items);
+    for (int32_t i = 0; i < q->partitions.count; i++)
+        items[i] = (struct end_offset){q->partitions.items[i].topic, q->partitions.items[i].index, -1};
+    struct start_lookup *l = arena_alloc(&q->arena, sizeof *l);
+    *l = (struct start_lookup){
+        .lookup = {.items = items, .count = q->partitions.count, .wants_starts = true, .done = starts_found},
+        .begin.run = begin_cb,
+        .loop = loop,
+        .query = q};
+    node_loop_post(loop->requests.loop, &l->begin);
+}
+
 static void perform(struct broker_loop *loop, struct shard_action *action, leader_epoch epoch)
 {
     struct history_report *r = history_report_of(action);
+    struct log_start_query *q = log_start_query_of(action);
     if (r)
         loop->broker->env.ops->report_history(loop->broker, loop->requests.loop, &r->request, r, report_done);
+    else if (q)
+        look_up_starts_soon(loop, q);
     else
         call_share_coordinators(loop, LIST_ENTRY(action, struct share_group_action, base));
 }

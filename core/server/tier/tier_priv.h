@@ -169,6 +169,7 @@ struct tier_view {
     leader_epoch epoch;          // of the leadership
     struct tier_config config;   // of the topic
     bool compacted;              // by the cleanup policy
+    bool retention_is_default;   // as in struct log_config
     int64_t retention_ms;        // total; -1 no limit
     int64_t retention_bytes;     // likewise
     int64_t delete_delay_ms;     // file.delete.delay.ms

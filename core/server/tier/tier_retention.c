@@ -19,6 +19,8 @@ struct expiry {
 
 static time_ms newest_of(const struct expiry *x, const struct remote_entry *e)
 {
+    if (x->view->retention_is_default && e->uploaded > e->max_timestamp && e->uploaded <= x->latest)
+        return e->uploaded;
     return e->max_timestamp >= 0 && e->max_timestamp <= x->latest ? e->max_timestamp : e->uploaded;
 }
 

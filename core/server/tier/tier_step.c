@@ -230,6 +230,7 @@ struct tier_view tier__view_locked(const struct tier *t, struct partition *p, lo
     v.config = p->rules->tier;
     v.config.frozen = v.config.frozen || (v.config.enabled && unsettled);
     v.retention_ms = log->cleanup_delete && !unsettled ? log->retention_ms : -1;
+    v.retention_is_default = log->retention_is_default;
     v.retention_bytes = log->cleanup_delete && !unsettled ? log->retention_bytes : -1;
     v.delete_delay_ms = log->file_delete_delay_ms;
     v.compacted = log->cleanup_compact;

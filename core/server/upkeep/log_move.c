@@ -13,6 +13,7 @@
 #include "storage/log/log_write_back.h"
 #include "storage/log/tier/log_prefix.h"
 #include "storage/log/log_prepare.h"
+#include "storage/log/log_age.h"
 
 #define LAST_STEP_BYTES_MAX (8U << 20) // copied and synced while appends wait
 
@@ -40,6 +41,7 @@ static int read_piece_locked(struct log_move *move, size_t max_bytes, struct pie
                                   .bound = out->log_end,
                                   .max_bytes = max_bytes,
                                   .min_one = true};
+    plog_inherit_age(move->future, plog_age_to_tell(source, args.offset, node_wall(p->env->node)));
     return plog_read_verified(source, &args, &p->lock, &out->batches, why);
 }
 

@@ -359,6 +359,7 @@ static void start_cb(struct node_task *t)
         {LOG_TAIL_SWEEP_MS, b->pool_short, work_tails, tails_due},
         {JOURNAL_FILES_EVERY_MS, NULL, work_journal_files, NULL},
         {s->log_retention_check_ms, b->pool_long, work_retention, NULL},
+        {RETENTION_STORE_TIME_EVERY_MS, b->pool_long, replica_retention_store_time, NULL},
         {producers_ms, b->pool_long, work_producers, NULL},
         {FETCH_SESSION_IDLE_US / 2000, b->pool_long, work_sessions, NULL},
         {s->flush_scheduler_ms > 0 && s->flush_scheduler_ms < 1000 ? s->flush_scheduler_ms : 1000, NULL,

@@ -235,7 +235,7 @@ static int add_front(struct partition_log *log, log_offset offset, struct errmsg
     struct vfs_file *file;
     struct segment_place at = plog__place(log);
     struct segment *s = segment_new(offset > BATCH_OFFSETS_MAX ? offset - BATCH_OFFSETS_MAX : 0);
-    s->created = l->segments[0]->created;
+    s->created = s->written = l->segments[0]->created;
     (void)plog__damaged_range_add(
         log, s, (struct damaged_range){.from = s->base, .to = l->segments[0]->base, .undecided = -1});
     plog__segment_insert(log, 0, s);

@@ -134,7 +134,7 @@ def derived(path):
         return name.endswith(('.index', '.timeindex', '.raftindex'))
     return name.endswith(('.index', '.timeindex', '.snapshot')) or name in (
         'recovery-point-offset-checkpoint', 'replication-offset-checkpoint', 'log-start-offset-checkpoint', '.kafka_cleanshutdown', 'leader-epoch-checkpoint',
-        '.kraft-reserve', '.kraft-manifest', '.kraft-scrub', '.kraft-applied-metadata', '.lock', 'manifest')
+        '.kraft-reserve', '.kraft-manifest', '.kraft-scrub', '.kraft-clock', '.kraft-applied-metadata', '.lock', 'manifest')
 
 
 @pytest.mark.parametrize('how', ['clean', 'killed'])

@@ -55,7 +55,7 @@ PARTITION_FILES = {
 }
 DIRECTORY_FILES = {name: (name, FIRST) for name in (
     'recovery-point-offset-checkpoint', 'replication-offset-checkpoint', 'log-start-offset-checkpoint', 'cleaner-offset-checkpoint',
-    '.kafka_cleanshutdown', '.kraft-manifest', '.kraft-reserve', '.kraft-scrub', '.kraft-applied-metadata', '.lock', *DIRECTORY_LEFTOVERS)}
+    '.kafka_cleanshutdown', '.kraft-manifest', '.kraft-reserve', '.kraft-scrub', '.kraft-clock', '.kraft-applied-metadata', '.lock', *DIRECTORY_LEFTOVERS)}
 JOURNAL_FILES = {'kraft-journal': ('kraft-journal', FIRST)}
 # test_damage.py has the first and test_synced.c the second; the tables have one example of the others or of their effect.
 NOT_IN_THE_TABLES = ['meta.properties', '.kraft-synced', '*.cutoff', '*.deleted', '*.cleaned', '*.swap', '*.tmp']

@@ -16,7 +16,7 @@ import wire
 
 DAY_MS = 86400000
 SETTINGS = {'log.retention.check.interval.ms': 50}
-CONTROL = 'control'  # a topic without replication, which shows that a node has applied retention by its own clock
+CONTROL = 'control'  # a topic that keeps nothing, which shows that a node has applied retention
 
 
 def batch(age_ms=0):
@@ -71,12 +71,15 @@ def test_a_clock_that_is_days_ahead_expires_nothing_as_leader_or_follower(cluste
     kraft.wait_for('all brokers', lambda: len(kraft.live_brokers(wrong.port)) == len(nodes))
     brokers = replicated.Brokers(nodes, controllers)
     week = {'retention.ms': 7 * DAY_MS}
-    brokers.create_topic(f'{CONTROL}{wrong.id}', [[wrong.id]], week)
+    brokers.create_topic(f'{CONTROL}{wrong.id}', [[wrong.id]], {'retention.ms': 1})
     for topic, replicas in {'led': [wrong.id, right.id], 'followed': [right.id, wrong.id], 'old': [wrong.id, right.id]}.items():
         brokers.create_topic(topic, [replicas], week)
         brokers.produce(topic, batch(8 * DAY_MS if topic == 'old' else 0))
     kraft.wait_for('retention on both replicas', lambda: not any(replicated.log_bytes(node.data, 'old') for node in (wrong, right)))
+    brokers.create_topic('unreplicated', [[wrong.id]], week)
+    brokers.produce('unreplicated', batch())
     wait_for_retention(brokers, wrong)
+    assert log_start(wrong, 'unreplicated') == 0
     assert all(replicated.log_bytes(node.data, topic) for node in (wrong, right) for topic in ('led', 'followed'))
     assert monitoring.Metrics(wrong).values('kraft_clock_ahead_seconds')[0] > 7 * 86400
 

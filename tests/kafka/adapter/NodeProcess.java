@@ -86,7 +86,9 @@ public final class NodeProcess {
 
     private String writeConfig() throws IOException {
         Map<String, String> adapted = new TreeMap<>(properties);
-        adapted.putIfAbsent("log.flush.interval.messages", Long.toString(Long.MAX_VALUE)); // Kafka's default, which the tests expect
+        // Kafka's defaults, which the tests expect
+        adapted.putIfAbsent("log.flush.interval.messages", Long.toString(Long.MAX_VALUE));
+        adapted.putIfAbsent("offsets.retention.minutes", "10080");
         adaptFile.accept(adapted);
         Properties file = new Properties();
         file.putAll(adapted);

@@ -39,7 +39,7 @@ static bool is_of_type(const struct entry *e, enum event_type type)
 // Routine trims go on without a record of each, so any time after the entry's first may have had one.
 static time_ms last_time_of(const struct entry *e)
 {
-    if (e->event && e->event->is_routine && entry_is_in_state(e, EVENT_KEPT))
+    if (is_of_type(e, EVENT_RECORDS_REMOVED) && e->event->is_routine && entry_is_in_state(e, EVENT_KEPT))
         return INT64_MAX;
     return e->event && e->event->joined_ms > e->time ? e->event->joined_ms : e->time;
 }
@@ -104,6 +104,8 @@ static int choose(struct admin *a, struct plan *p)
             skip(s, "skipped: it sends records again, so undo it alone");
         else if (p->is_by_time && entry_is_in_state(e, EVENT_UNDONE))
             skip(s, "skipped: it was undone earlier");
+        else if (p->is_by_time && e->event->is_routine && is_of_type(e, EVENT_OFFSETS_CHANGED))
+            skip(s, "skipped: the records at these offsets are gone");
         else if (p->is_by_time && e->event->is_routine)
             skip(s, "skipped: routine trims are undone only by their ID, with any mistake among them");
     }

@@ -64,6 +64,11 @@ static void wake(const struct replica_removed *r)
         task_wake(r->class, r->task);
 }
 
+void replica_removed_wake(const struct broker_env *env)
+{
+    wake(env->removed_records);
+}
+
 // ---- the history ------------------------------------------------------------------------------------------
 static uint64_t key_of(log_offset event, partition_id index)
 {

@@ -41,6 +41,7 @@ void replica_removed_keep_stored(const struct broker_env *env, struct partition_
 
 // ---- any thread
 
+void replica_removed_wake(const struct broker_env *env);       // the task
 int64_t replica_removed_undo_ms(const struct broker_env *env); // 0: a new event would not be kept
 // The removals for which brokers keep segments. Both results need replica_removals_fini. The second has those
 // of all topics, and no image while one is being applied.

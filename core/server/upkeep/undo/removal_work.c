@@ -13,6 +13,7 @@
 #include "core/server/broker/broker.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/replica_retirement.h"
+#include "core/server/replicas/undo/premature_expiry.h"
 #include "core/server/replicas/undo/replica_kept.h"
 #include "core/server/replicas/undo/replica_removed.h"
 #include "core/server/scheduler/scheduler.h"
@@ -419,6 +420,9 @@ static struct task_next next_work(struct removal_work *w, const struct removals 
     }
     bool has_reported = w->reported >= 0;
     w->reported = -1;
+    arena_reset(&w->arena);
+    if (premature_expiry_take(w->manager->premature_expiries, &w->report, &w->arena))
+        return task_next(TASK_WAIT);
     const struct event *e = find_undo(w, all);
     if (e != NULL)
         return go_on_rebuilding(w, all->image, e);

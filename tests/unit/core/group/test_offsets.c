@@ -55,9 +55,15 @@ static void refused_commits_create_nothing(void **state)
     assert_string_equal(listed_as(f), "absent");
 }
 
+static struct fixture *with_retention(void **state)
+{
+    configure(*state, "offsets.retention.minutes", "10080");
+    return *state;
+}
+
 static void offsets_without_members_expire_one_by_one(void **state)
 {
-    struct fixture *f = *state;
+    struct fixture *f = with_retention(state);
     assert_int_equal(commit(f, NULL, "t", 3, 30), KE_NONE);
     advance(f, RETENTION_MS - CHECK_MS);
     assert_int_equal(commit(f, NULL, "t", 1, 10), KE_NONE);
@@ -90,7 +96,7 @@ static void check_retention_of_member(struct fixture *f, struct client *c)
 
 static void retention_starts_when_a_classic_group_becomes_empty(void **state)
 {
-    struct fixture *f = *state;
+    struct fixture *f = with_retention(state);
     struct client a = {0};
     assert_int_equal(join(f, &a), KE_NONE);
     assert_int_equal(sync_group(f, &a), KE_NONE);
@@ -99,7 +105,7 @@ static void retention_starts_when_a_classic_group_becomes_empty(void **state)
 
 static void retention_starts_when_a_consumer_group_becomes_empty(void **state)
 {
-    struct fixture *f = *state;
+    struct fixture *f = with_retention(state);
     struct client a = {.id = SLICE_LIT("a")};
     assert_int_equal(beat(f, &a), KE_NONE);
     check_retention_of_member(f, &a);
@@ -176,7 +182,7 @@ static void the_later_offset_wins_whichever_transaction_ends_first(void **state)
 
 static void pending_offsets_outlast_retention_but_not_their_group(void **state)
 {
-    struct fixture *f = *state;
+    struct fixture *f = with_retention(state);
     send_offset(f, 1, 0, 10);
     advance(f, RETENTION_MS + CHECK_MS);
     end_transaction(f, 1, true);

@@ -84,6 +84,31 @@ static void only_a_recent_witness_shows_that_the_clock_is_ahead(void **state)
     assert_int_equal(retention_clock_lead_ms(&c, at(RETENTION_WITNESS_RECENT_MS + 1, 0)), 0);
 }
 
+static void a_lone_node_goes_on_from_its_stored_time_and_remembers_the_jump_for_a_day(void **state)
+{
+    struct retention_clock c;
+    retention_clock_init(&c, at(0, 9 * DAY));
+    retention_clock_resume(&c, TRUE_START);
+    assert_int_equal(retention_clock_trusted(&c, at(HOUR - 1, 9 * DAY), HOUR), at(HOUR - 1, 0).wall);
+    assert_int_equal(retention_clock_jump(&c, HOUR - 1).to, 0);
+    assert_int_equal(retention_clock_trusted(&c, at(HOUR, 9 * DAY), HOUR), at(HOUR, 9 * DAY).wall);
+    assert_int_equal(retention_clock_jump(&c, DAY).to, at(0, 9 * DAY).wall);
+    assert_int_equal(retention_clock_jump(&c, DAY).unjumped, at(DAY, 0).wall);
+    assert_int_equal(retention_clock_jump(&c, 2 * DAY).to, 0);
+    assert_int_equal(retention_clock_trusted(&c, at(3 * DAY, 99 * DAY), HOUR), at(3 * DAY, 9 * DAY).wall);
+    assert_int_equal(retention_clock_trusted(&c, at(3 * DAY, 0), HOUR), at(3 * DAY, 0).wall);
+}
+
+static void a_long_stop_is_no_jump_if_a_witness_agrees(void **state)
+{
+    struct retention_clock c;
+    retention_clock_init(&c, at(0, 0));
+    retention_clock_resume(&c, TRUE_START - (9 * DAY));
+    retention_clock_witness(&c, 2, at(5, 0));
+    assert_int_equal(retention_clock_trusted(&c, at(9, 0), HOUR), at(9, 0).wall);
+    assert_int_equal(retention_clock_jump(&c, 9).to, 0);
+}
+
 TEST_GROUP("retention_clock")
 {
     const struct CMUnitTest tests[] = {
@@ -93,6 +118,8 @@ TEST_GROUP("retention_clock")
         cmocka_unit_test(without_a_witness_the_clock_counts_after_running_steadily),
         cmocka_unit_test(a_silent_witness_is_forgotten_after_a_day_or_for_newer_ones),
         cmocka_unit_test(only_a_recent_witness_shows_that_the_clock_is_ahead),
+        cmocka_unit_test(a_lone_node_goes_on_from_its_stored_time_and_remembers_the_jump_for_a_day),
+        cmocka_unit_test(a_long_stop_is_no_jump_if_a_witness_agrees),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
