@@ -412,6 +412,13 @@ PROBLEM(TRANSACTION_BLOCKING, "transaction_blocking", WARNING, "transactions",
     "transaction {detail}", "{count} transactions have been open for long, and block readers",
     "have the producer end its transaction, or wait until the transaction times out. 'kraft-admin txn "
     "blockers' lists the blocked partitions")
+PROBLEM(SHARE_RECORD_STUCK, "share_record_stuck", WARNING, "shares",
+    "a job keeps failing, and holds back its share group in 1 partition",
+    "jobs keep failing, and hold back their share groups in {count} partitions",
+    "repair the workers, so that they accept or reject the job. To pass the job and keep it as a dead letter, "
+    "run kraft-admin groups alter GROUP --config errors.deadletterqueue.topic.name=NAME. To discard it, set "
+    "share.delivery.count.limit=10 in the same way. Either setting also passes every other job that fails "
+    "that often. 'kraft-admin groups list --type share --lag' shows how many jobs wait")
 PROBLEM(STORE_ERRORS, "store_errors", WARNING, "tiers",
     "broker {node} gets errors from the object store", "{count} brokers get errors from the object store",
     "remove the cause that 'kraft-admin tier status' names. The broker keeps trying by itself")

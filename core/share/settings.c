@@ -67,6 +67,13 @@ static int32_t broker_number(const struct config_chain *chain, const char *bound
     return (int32_t)config_resolve_long(chain, CONFIG_KIND_BROKER, key);
 }
 
+static bool is_set(const struct config_chain *chain, struct slice name)
+{
+    struct config_answer answer;
+    config_resolve(chain, config_find(CONFIG_KIND_BROKER, name), name, &answer);
+    return answer.source != CONFIG_SOURCE_DEFAULT;
+}
+
 void share_broker_settings_read(const struct image *image, const struct config_values *file, node_id broker,
                                 struct share_broker_settings *out)
 {
@@ -80,6 +87,7 @@ void share_broker_settings_read(const struct image *image, const struct config_v
         .defaults = {.renew_enabled = true, .dead_letter_topic = SLICE_LIT("")},
         .group_size_max = broker_number(&chain, "max.", "size"),
         .sessions_max = broker_number(&chain, "max.", "share.sessions"),
+        .delivery_limit_is_set = is_set(&chain, SLICE_LIT("group.share.delivery.count.limit")),
         .dead_letter_auto_create = config_resolve_bool(&chain, CONFIG_KIND_BROKER,
                                                        "errors.deadletterqueue.auto.create.topics.enable"),
         .dead_letter_prefix =
@@ -123,10 +131,14 @@ static void override_reset(struct share_settings *out, struct slice value)
         out->offset_reset = SHARE_RESET_BY_DURATION;
 }
 
+// The built-in limit is used up within milliseconds while a worker's database is down, and the whole queue
+// would be discarded. So it applies only where a dead-letter topic keeps the records.
 struct share_settings share_settings_for(const struct share_broker_settings *broker,
                                          const struct image *image, struct slice group_id)
 {
     struct share_settings out = broker->defaults;
+    if (!broker->delivery_limit_is_set)
+        out.delivery_count_limit = 0;
     const struct image_config *own = image_config(image, CONFIG_RESOURCE_GROUP, group_id);
     for (int32_t i = 0; own && i < own->entries_count; i++) {
         struct slice key = own->entries[i].key;
@@ -145,5 +157,7 @@ struct share_settings share_settings_for(const struct share_broker_settings *bro
         else if (strip_prefix(&key, "share."))
             override_number(&out, broker, key, value);
     }
+    if (out.delivery_count_limit == 0 && out.dead_letter_topic.len > 0)
+        out.delivery_count_limit = broker->defaults.delivery_count_limit;
     return out;
 }

@@ -29,7 +29,7 @@ struct share_settings {
     int32_t heartbeat_interval_ms;        // share.heartbeat.interval.ms
     int32_t assignment_interval_ms;       // share.assignment.interval.ms
     int32_t lock_duration_ms;             // share.record.lock.duration.ms
-    int32_t delivery_count_limit;         // share.delivery.count.limit
+    int32_t delivery_count_limit;         // share.delivery.count.limit; 0: the group has no limit
     int32_t record_locks_max;             // share.partition.max.record.locks
     enum share_offset_reset offset_reset; // share.auto.offset.reset
     int64_t reset_duration_ms;            // of SHARE_RESET_BY_DURATION; not negative
@@ -45,6 +45,7 @@ struct share_broker_settings {
     struct share_settings min, max;  // bounds of the six numbers that a group can override
     int32_t group_size_max;          // group.share.max.size
     int32_t sessions_max;            // group.share.max.share.sessions
+    bool delivery_limit_is_set;      // by an operator
     bool dead_letter_auto_create;    // errors.deadletterqueue.auto.create.topics.enable
     struct slice dead_letter_prefix; // errors.deadletterqueue.topic.name.prefix; borrowed from image or file
 };

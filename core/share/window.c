@@ -112,7 +112,7 @@ static void load_batch(struct window *w, const struct share_batch *b, const stru
         window__append(w, (struct window_run){.first = w->end, .last = run.first - 1});
     if (b->state == SHARE_ARCHIVING || state_is_finished((uint8_t)b->state))
         run.state = (uint8_t)b->state;
-    run.exhausted = run.state == SHARE_ARCHIVING && run.count >= rules->delivery_limit;
+    run.exhausted = run.state == SHARE_ARCHIVING && run_is_at_limit(&run, rules);
     if (run.state == SHARE_AVAILABLE && run.count > 0)
         run.span = run_length(&run) < INT32_MAX ? (int32_t)run_length(&run) : INT32_MAX;
     window__append(w, run);
@@ -137,11 +137,20 @@ void window_fini(struct window *w)
     w->end = w->start;
 }
 
+// A delivery that is under way has not failed yet.
+static bool is_stuck(const struct window_run *r)
+{
+    return (r->state == SHARE_AVAILABLE && r->count >= WINDOW_STUCK_FAILURES) ||
+           (r->state == SHARE_ACQUIRED && r->count > WINDOW_STUCK_FAILURES);
+}
+
 struct window_summary window_summarize(const struct window *w)
 {
     struct window_summary s = {0};
     for (uint32_t i = 0; i < w->runs_count; i++) {
         const struct window_run *r = &w->runs[i];
+        if (!s.stuck && is_stuck(r))
+            s.stuck = r;
         if (r->state == SHARE_ACQUIRED) {
             s.acquired += run_length(r);
             s.oldest = s.oldest ? s.oldest : r;
@@ -165,7 +174,8 @@ bool window_is_held_by(const struct window *w, window_holder holder)
 bool window_is_settled(const struct window *w)
 {
     for (uint32_t i = 0; i < w->runs_count; i++)
-        if (w->runs[i].state == SHARE_ACQUIRED || w->runs[i].change != CHANGE_NONE)
+        if (w->runs[i].state == SHARE_ACQUIRED || w->runs[i].change != CHANGE_NONE ||
+            run_is_delayed(&w->runs[i]))
             return false;
     return !w->unwritten;
 }

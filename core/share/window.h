@@ -8,6 +8,9 @@
 //   ACQUIRED --reject--> ARCHIVING --dead letter written--> ARCHIVED     (ARCHIVED at once without a topic)
 //   AVAILABLE --aborted, compacted, trimmed--> ARCHIVED
 //
+// Without a delivery limit, a record that is available again may have to wait out a *delay*, which grows with
+// its delivery count. Only the count is stored, so a window that is loaded offers such a record at once.
+//
 // Acquiring and renewing take effect at once and are not stored. Every other change is pending until a state
 // write has stored it, and nobody can acquire or acknowledge those records meanwhile. If the write fails, a
 // member's acknowledgement is rolled back; the broker's own changes go into the next write.
@@ -21,6 +24,12 @@
 
 #define WINDOW_NO_OFFSET INT64_MAX
 #define WINDOW_NO_DEADLINE UINT64_MAX
+#define WINDOW_DELAY_MS_MIN 100   // after a record's second failed delivery; it doubles with each further one
+#define WINDOW_DELAY_MS_MAX 30000 // also bounds the rate of state writes for a record that always fails
+// The count stops here. It is an int16 on the wire, and a leader of Kafka must be able to raise it.
+#define WINDOW_COUNT_MAX 32000
+// A record that has failed this often is *stuck*. Its delays add up to 51 s, more than a short outage.
+#define WINDOW_STUCK_FAILURES 11
 
 // The acknowledge types of the protocol.
 enum window_ack_type {
@@ -37,14 +46,14 @@ typedef uint64_t window_holder; // stands for a member
 struct window_rules {
     int32_t locks_max;      // offsets from the start offset on that may be in use
     int32_t lock_ms;        // how long a member holds a record
-    int32_t delivery_limit; // deliveries of one record
+    int32_t delivery_limit; // deliveries of one record; 0: there is no limit
     bool renewable;         // locks may be renewed
     bool dead_letters;      // the group has a dead-letter topic
 };
 
 struct window_run {
     log_offset first, last; // inclusive
-    mono_us deadline;       // ACQUIRED: when the lock expires
+    mono_us deadline;       // ACQUIRED: when the lock expires. AVAILABLE: when the delay ends; 0 none
     window_holder holder;   // ACQUIRED: who holds it
     int32_t span;   // records that were first delivered together; throttled deliveries are parts of it
     int16_t count;  // deliveries so far
@@ -129,7 +138,7 @@ struct window_verdict window_acknowledge(struct window *w, window_holder holder,
                                          const struct window_rules *rules, mono_us now);
 // Releases a member's records when its session ends. Returns whether that made anything pending.
 bool window_abandon(struct window *w, window_holder holder, const struct window_rules *rules);
-// Releases the records whose lock has expired, and returns the next deadline.
+// Releases the records whose lock has expired, ends the delays that are over, and returns the next deadline.
 mono_us window_expire(struct window *w, const struct window_rules *rules, mono_us now);
 
 // ---- storing (window_store.c)
@@ -143,7 +152,8 @@ struct window_write {
 
 // Takes all pending changes into one write. window_write_end must follow before the next one.
 struct window_write window_write_begin(struct window *w);
-void window_write_end(struct window *w, bool stored);
+// The delays of the records that the write has made available begin `now`.
+void window_write_end(struct window *w, bool stored, const struct window_rules *rules, mono_us now);
 
 // The first run from `from` on whose dead letters are due, or NULL. Valid until the window changes.
 const struct window_run *window_next_letters(const struct window *w, log_offset from);
@@ -155,6 +165,7 @@ void window_letters_done(struct window *w, log_offset first, log_offset last, bo
 struct window_summary {
     int64_t acquired, archiving, finished; // offsets of the window in these states
     const struct window_run *oldest;       // the first acquired run, or NULL; valid until the window changes
+    const struct window_run *stuck;        // the first run that is stuck, likewise
 };
 struct window_summary window_summarize(const struct window *w);
 bool window_is_held_by(const struct window *w, window_holder holder);

@@ -81,7 +81,7 @@ static enum share_delivery_state given_up(const struct window_rules *rules)
 static void release(struct window *w, struct window_run *r, enum window_change change,
                     const struct window_rules *rules)
 {
-    r->exhausted = r->count >= rules->delivery_limit;
+    r->exhausted = run_is_at_limit(r, rules);
     window__pend(w, r, change, r->exhausted ? given_up(rules) : SHARE_AVAILABLE);
 }
 
@@ -173,12 +173,14 @@ mono_us window_expire(struct window *w, const struct window_rules *rules, mono_u
     mono_us next = WINDOW_NO_DEADLINE;
     for (uint32_t i = 0; i < w->runs_count; i++) {
         struct window_run *r = &w->runs[i];
-        if (!run_rests_in(r, SHARE_ACQUIRED))
+        if (!run_rests_in(r, SHARE_ACQUIRED) && !run_is_delayed(r))
             continue;
-        if (r->deadline <= now)
+        if (r->deadline > now)
+            next = r->deadline < next ? r->deadline : next;
+        else if (r->state == SHARE_ACQUIRED)
             release(w, r, CHANGE_EXPIRE, rules);
-        else if (r->deadline < next)
-            next = r->deadline;
+        else
+            r->deadline = 0;
     }
     return next;
 }

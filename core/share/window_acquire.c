@@ -2,13 +2,14 @@
 // Hands a window's records to a member, and archives offsets that have none.
 //
 // A record that has failed often is delivered in ever smaller company, and alone the last time. One bad
-// record then does not take its neighbours to the dead-letter topic.
+// record then does not take its neighbours to the dead-letter topic, or keep them failing for ever.
 #include <string.h>
 
 #include "core/base/assert.h"
 #include "core/share/window_runs.h"
 
-#define THROTTLE_FROM_MIN 2 // earlier deliveries are never throttled
+#define THROTTLE_FROM_MIN 2       // earlier deliveries are never throttled
+#define THROTTLE_FROM_UNLIMITED 3 // without a delivery limit; the same as with Kafka's limit of 5
 #define RANGES_AT_FIRST 4
 
 static int64_t lesser(int64_t a, int64_t b)
@@ -25,7 +26,7 @@ static int64_t room_of(const struct window *w, const struct window_rules *rules)
 log_offset window_next(const struct window *w, log_offset from, const struct window_rules *rules)
 {
     for (uint32_t i = window__find(w, from); i < w->runs_count; i++)
-        if (run_rests_in(&w->runs[i], SHARE_AVAILABLE))
+        if (run_is_offered(&w->runs[i]))
             return w->runs[i].first > from ? w->runs[i].first : from;
     return room_of(w, rules) > 0 ? w->end : WINDOW_NO_OFFSET;
 }
@@ -33,12 +34,13 @@ log_offset window_next(const struct window *w, log_offset from, const struct win
 // The most records that may be delivered together, starting with this run; 0 if there is no such limit.
 static int64_t throttle_of(const struct window_run *r, const struct window_rules *rules)
 {
-    int32_t from = (rules->delivery_limit + 1) / 2;
+    int32_t limit = rules->delivery_limit;
+    int32_t from = limit > 0 ? (limit + 1) / 2 : THROTTLE_FROM_UNLIMITED;
     from = from > THROTTLE_FROM_MIN ? from : THROTTLE_FROM_MIN;
     if (r->count < from)
         return 0;
     int32_t halvings = r->count - from + 1;
-    if (r->count + 1 >= rules->delivery_limit || halvings > 30 || r->span >> halvings == 0)
+    if ((limit > 0 && r->count + 1 >= limit) || halvings > 30 || r->span >> halvings == 0)
         return 1;
     return r->span >> halvings;
 }
@@ -71,7 +73,7 @@ static void lock_run(struct window *w, struct window_claim *c, struct window_run
 {
     if (r->count == 0)
         r->span = c->exact ? (int32_t)lesser(batch_last - batch_first + 1, INT32_MAX) : 0;
-    if (r->count < INT16_MAX)
+    if (r->count < WINDOW_COUNT_MAX)
         r->count++;
     r->state = SHARE_ACQUIRED;
     r->holder = c->holder;
@@ -107,7 +109,7 @@ static void acquire_again(struct window *w, struct window_claim *c, log_offset f
 {
     for (uint32_t i = window__find(w, first); i < w->runs_count && w->runs[i].first <= last && !c->done;
          i++) {
-        if (!run_rests_in(&w->runs[i], SHARE_AVAILABLE))
+        if (!run_is_offered(&w->runs[i]))
             continue;
         log_offset from = w->runs[i].first > first ? w->runs[i].first : first;
         int64_t taken = allowance(c, &w->runs[i], from, lesser(w->runs[i].last, last) - from + 1);

@@ -29,6 +29,22 @@ static inline bool run_rests_in(const struct window_run *r, enum share_delivery_
     return r->state == state && r->change == CHANGE_NONE;
 }
 
+// A member can acquire it now.
+static inline bool run_is_offered(const struct window_run *r)
+{
+    return run_rests_in(r, SHARE_AVAILABLE) && r->deadline == 0;
+}
+
+static inline bool run_is_delayed(const struct window_run *r)
+{
+    return run_rests_in(r, SHARE_AVAILABLE) && r->deadline != 0;
+}
+
+static inline bool run_is_at_limit(const struct window_run *r, const struct window_rules *rules)
+{
+    return rules->delivery_limit > 0 && r->count >= rules->delivery_limit;
+}
+
 static inline bool state_is_finished(uint8_t state)
 {
     return state == SHARE_ACKNOWLEDGED || state == SHARE_ARCHIVED;

@@ -2,6 +2,7 @@
 // Turns a window's pending changes into a state write, and settles them when it has ended.
 //
 // A write carries the start offset that it leads to, so acknowledgements in order need no batches at all.
+#include "core/base/backoff.h"
 #include "core/base/mem.h"
 #include "core/share/window_runs.h"
 
@@ -63,11 +64,22 @@ static void count_change(struct share_counters *c, const struct window_run *r)
     c->exhausted += r->exhausted && r->state == SHARE_ACQUIRED ? records : 0;
 }
 
-static void commit(struct window *w, struct window_run *r)
+// A worker whose database is down gives each record back at once. Without a limit to end that, it would spin,
+// with a state write in every turn. So the record waits, except after its first delivery: members also give
+// records back because they stop, and their successors should not wait for those.
+static mono_us delay_end(const struct window_run *r, const struct window_rules *rules, mono_us now)
+{
+    if (r->next != SHARE_AVAILABLE || rules->delivery_limit > 0 || r->count <= 1)
+        return 0;
+    return now + backoff_ms(WINDOW_DELAY_MS_MIN, WINDOW_DELAY_MS_MAX, (uint32_t)r->count - 1) * 1000;
+}
+
+static void commit(struct window *w, struct window_run *r, const struct window_rules *rules, mono_us now)
 {
     count_change(&w->counters, r);
     *r = (struct window_run){.first = r->first,
                              .last = r->last,
+                             .deadline = delay_end(r, rules, now),
                              .span = r->next == SHARE_AVAILABLE ? r->span : 0,
                              .count = r->count,
                              .state = r->next,
@@ -88,11 +100,15 @@ static void roll_back(struct window *w, struct window_run *r)
 
 // A write that failed may have been stored all the same. Its start offset then made the coordinator drop
 // batches that this window still relies on.
-void window_write_end(struct window *w, bool stored)
+void window_write_end(struct window *w, bool stored, const struct window_rules *rules, mono_us now)
 {
-    for (uint32_t i = 0; i < w->runs_count; i++)
-        if (w->runs[i].sent)
-            (stored ? commit : roll_back)(w, &w->runs[i]);
+    for (uint32_t i = 0; i < w->runs_count; i++) {
+        struct window_run *r = &w->runs[i];
+        if (r->sent && stored)
+            commit(w, r, rules, now);
+        else if (r->sent)
+            roll_back(w, r);
+    }
     w->restate = !stored;
     window__join(w, 0);
     window__advance(w);

@@ -296,10 +296,14 @@ BUGS = [
     # Share groups
     Bug('aborted-records-are-shared', 'core/server/share/share_reader.c', '.aborted = is_aborted(read, header)',
         '.aborted = is_aborted(read, header) && false', SHARE),
-    Bug('held-records-acquired-again', 'core/share/window_acquire.c', 'if (!run_rests_in(&w->runs[i], SHARE_AVAILABLE))',
-        'if (!run_rests_in(&w->runs[i], SHARE_AVAILABLE) && !run_rests_in(&w->runs[i], SHARE_ACQUIRED))', SHARE),
+    Bug('held-records-acquired-again', 'core/share/window_acquire.c', 'if (!run_is_offered(&w->runs[i]))',
+        'if (!run_is_offered(&w->runs[i]) && !run_rests_in(&w->runs[i], SHARE_ACQUIRED))', SHARE),
     Bug('acceptances-past-a-gap-not-stored', 'core/share/window_store.c', 'if (r->sent || w->restate)',
         'if ((r->sent || w->restate) && state_once_stored(r) != SHARE_ACKNOWLEDGED)', SHARE),
+    Bug('jobs-discarded-unasked', 'core/share/settings.c', 'out.delivery_count_limit == 0 && out.dead_letter_topic.len > 0',
+        'out.delivery_count_limit == 0', SHARE),
+    Bug('delay-ends-unnoticed', 'core/server/share/share_partition_home.c', 'sp->changes += window_next(&sp->window, 0, &sp->rules) != offered;', '',
+        'tests/unit/core/server/test_server_share share_delivery'),
 
     # Recovery of the quorum
     Bug('old-voters-are-followed', 'core/server/controller_client/controller_channel.c', 'if (term >= ch->term_min) {', 'if (true) {', OLD_VOTERS),

@@ -63,6 +63,8 @@ static const struct {
     {"remote.log.reader.threads", "`16`"},
     {"socket.receive.buffer.bytes", "chosen by the kernel"},
     {"socket.send.buffer.bytes", "chosen by the kernel"},
+    {"group.share.delivery.count.limit", "none, or `5` with a dead-letter topic"},
+    {"share.delivery.count.limit", "none, or `5` with a dead-letter topic"},
     {"offsets.topic.replication.factor", "up to 3"},
     {"share.coordinator.state.topic.replication.factor", "up to 3"},
     {"transaction.state.log.replication.factor", "up to 3"},

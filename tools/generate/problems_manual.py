@@ -48,6 +48,7 @@ PROCEDURES = {
     'prepare/slow-brokers.md': 'writes_stalled demoted_broker_behind slow_broker broker_demoted',
     'develop/transactions.md#when-committed-reads-stall': 'transaction_hanging transaction_blocking',
     'develop/share-groups.md#dead-letters': 'dead_letters_blocked',
+    'develop/share-groups.md#a-job-that-keeps-failing': 'share_record_stuck',
     'scale/autopilot.md#the-autopilot-is-blocked-or-waiting': 'autopilot_blocked',
     'repair/lost-site.md': 'mirror_writable_twice mirror_source_ahead',
     'prepare/mirror-switches.md#when-a-switch-does-not-finish': 'mirror_writable_nowhere',

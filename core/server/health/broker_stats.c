@@ -177,12 +177,27 @@ static void list_backlogs(struct collection *c)
     }
 }
 
+static void add_stuck_record(struct collection *c, const struct share_partition_figures *f)
+{
+    const struct image_topic *t = image_topic(c->image, f->topic_id);
+    if (!t)
+        return;
+    struct problem_subject subject = {
+        .node = c->broker->settings.id, .topic = topic_name(t), .partition = f->partition};
+    problems_add(&c->problems, PROBLEM_SHARE_RECORD_STUCK, subject,
+                 SLICE_FMT "-%d at offset %lld (group " SLICE_FMT ", %d deliveries%s)",
+                 SLICE_ARG(subject.topic), f->partition, (long long)f->stuck_offset, SLICE_ARG(f->group),
+                 f->stuck_delivery_count, f->window >= f->window_max ? ", new records wait" : "");
+}
+
 static void list_share_windows(struct collection *c)
 {
     struct share_figures all = share_figures_collect(c->broker, &c->arena);
     c->out.share_windows = arena_alloc(&c->arena, all.partitions_count * sizeof *c->out.share_windows);
     for (const struct share_partition_figures *f = all.partitions; f < all.partitions + all.partitions_count;
          f++) {
+        if (f->stuck_offset >= 0)
+            add_stuck_record(c, f);
         if (c->out.share_windows_count >= c->in.rows_limit && !f->dead_letter_error) {
             c->out.share_windows_partial = true;
             continue;

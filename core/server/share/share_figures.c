@@ -41,7 +41,12 @@ static void describe(struct share_partition *sp, const struct hmap *members, mon
         .dead_letter_error = sp->letter_error,
         .oldest_offset = -1,
         .oldest_member = SLICE_LIT(""),
+        .stuck_offset = -1,
         .counters = w->counters};
+    if (summary.stuck && sp->rules.delivery_limit == 0) {
+        out->stuck_offset = summary.stuck->first;
+        out->stuck_delivery_count = summary.stuck->count;
+    }
     if (!summary.oldest)
         return;
     const struct slice *member = hmap_get_u64(members, summary.oldest->holder);

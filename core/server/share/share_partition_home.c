@@ -113,7 +113,7 @@ static void finish_write(struct share_partition *sp, struct wake_list *wl)
     bool stored = sp->call.error == KE_NONE && (!sp->retired || sp->superseded);
     mem_free(sp->written);
     sp->written = NULL;
-    window_write_end(&sp->window, stored);
+    window_write_end(&sp->window, stored, &sp->rules, now_of(sp));
     if (stored) {
         sp->stored_start = sp->written_start;
         share_partition__settle(&sp->sent, KE_NONE, NULL, wl);
@@ -269,10 +269,19 @@ static void end_waits(struct share_partition *sp, struct wake_list *wl)
         share_partition__retire(sp, KE_NONE, NULL, wl);
 }
 
-// The timer is never put off: when it fires too early, it is set again.
-static void set_timer(struct share_partition *sp, mono_us lock_deadline)
+// Returns the window's next deadline. A fetch that has found too few bytes looks again after a delay's end.
+static mono_us expire(struct share_partition *sp)
 {
-    mono_us due = earlier(earlier(earlier(lock_deadline, sp->retry_at), sp->letters_at), sp->dry_until);
+    log_offset offered = window_next(&sp->window, 0, &sp->rules);
+    mono_us deadline = window_expire(&sp->window, &sp->rules, now_of(sp));
+    sp->changes += window_next(&sp->window, 0, &sp->rules) != offered;
+    return deadline;
+}
+
+// The timer is never put off: when it fires too early, it is set again.
+static void set_timer(struct share_partition *sp, mono_us window_deadline)
+{
+    mono_us due = earlier(earlier(earlier(window_deadline, sp->retry_at), sp->letters_at), sp->dry_until);
     if (sp->reader)
         due = earlier(due, sp->used_at + SHARE_READER_KEEP_US);
     if (is_unused(sp))
@@ -325,10 +334,10 @@ void share_partition__run(struct share_partition *sp)
     } else if (!retired && sp->phase >= SHARE_READING) {
         if (sp->phase == SHARE_STARTING && !sp->job && sp->retry_at == 0)
             choose_start(sp, &settings);
-        mono_us lock_deadline = window_expire(&sp->window, &sp->rules, now_of(sp));
+        mono_us window_deadline = expire(sp);
         letters = prepare_letters(sp);
         call = prepare_call(sp);
-        set_timer(sp, lock_deadline);
+        set_timer(sp, window_deadline);
     }
     share_partition__unlock(sp, &wl);
     if (call)

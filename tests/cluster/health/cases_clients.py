@@ -94,6 +94,32 @@ def lost_share_state(cluster, operator, stack):
         assert session.acquire() == {partition: [(1, 1, 1)]}
 
 
+@case('share_record_stuck')
+def job_that_always_fails(cluster, operator, stack):
+    node = monitoring.single(cluster, {'share.coordinator.state.topic.num.partitions': 1})
+    kraft.admin(node.address, 'topics', 'create', 'jobs', '-p', '1')
+    kraft.admin(node.address, 'produce', 'jobs', input='done\npoison\n')
+    kraft.admin(node.address, 'groups', 'reset-offsets', 'workers', '--share', '--topic', 'jobs', '--to-offset', '1')
+    partition, = share_wire.join([node], 'workers', 'worker', ['jobs'])
+    session = share_wire.ShareSession(node.port, 'workers', [partition], 'worker')
+    stack.callback(session.close)
+
+    def fail(count):
+        assert session.acquire() == {partition: [(1, 1, count)]}
+        assert session.acknowledge({partition: [(1, 1, share_wire.RELEASE)]})[partition].ack_error == wire.NONE
+    for count in range(1, 11):
+        fail(count)
+    assert 'keeps failing' not in kraft.admin(node.address, 'health').stdout
+    fail(11)
+    assert 'jobs-0 at offset 1 (group workers, 11 deliveries)' in operator.sees(node)
+    operator.follows()
+    kraft.admin(node.address, *DEAD_LETTER_TOPIC)
+    kraft.admin(node.address, 'groups', 'alter', 'workers', '--config', 'errors.deadletterqueue.topic.name=dlq.jobs')
+    fail(12)
+    monitoring.until('the start offset', lambda: consumers.committed(node.address, 'workers') == [2])
+    assert len(kraft.admin(node.address, 'consume', 'dlq.jobs', '--from-beginning', '-e').stdout.splitlines()) == 1
+
+
 @case('dead_letters_blocked')
 def deleted_dead_letter_topic(cluster, operator, stack):
     node = monitoring.single(cluster, {'share.coordinator.state.topic.num.partitions': 1})

@@ -5,7 +5,8 @@
 //   one-holder-per-record     within a leader epoch, one member at a time holds a record
 //   only-visible-records      members get no record that a reader with the group's isolation level does
 //                             not get
-//   every-record-ends         each record is accepted or has a dead letter, and a letter has a reason
+//   every-record-ends         each record is accepted or has a dead letter, and a letter has a reason;
+//                             in a group without limit and letters, each is accepted or rejected
 //
 // As in Kafka, acquiring is not stored, so a deposed leader that does not know it yet may still hand out
 // records.
@@ -297,7 +298,7 @@ static void take_delivery(struct jobs *all, struct job *j, int client, const str
     check_not_accepted(all, j, e, &e->exchange);
     if (all->sim->peer)
         check_other_eras(all, j, e);
-    if (e->count < 1 || e->count > SIM_SHARE_DELIVERY_LIMIT)
+    if (e->count < 1 || (e->count > SIM_SHARE_DELIVERY_LIMIT && !all->sim->plan->retries_jobs))
         fail(all, ENDS, e->partition, e->offset, "was delivered with a count outside the limit");
     struct delivery *d = malloc(sizeof *d);
     MUST(d != NULL);
@@ -407,7 +408,8 @@ static void check_end(const struct jobs *all, int32_t partition, log_offset offs
     const struct job *there = job_at(peer_of(all), partition, offset);
     check_was_visible(all, j->earlier, partition, offset);
     check_was_visible(all, there, partition, offset);
-    bool has_ended = j->last ? j->has_letter || (j->accepts > 0 && !j->rejected)
+    bool is_given_up = all->sim->plan->retries_jobs ? j->reject_sent : j->has_letter;
+    bool has_ended = j->last ? is_given_up || (j->accepts > 0 && !j->rejected)
                              : may_have_accepted(j, j->value) || may_have_letter(j, j->value) ||
                                    may_have_accepted(there, j->value) || may_have_letter(there, j->value);
     if (j->in_log && !has_ended)

@@ -71,7 +71,8 @@ static void add_share_groups(struct strbuf *b, const struct plan *p)
     add_number(b, "group.share.heartbeat.interval.ms", SIM_GROUP_HEARTBEAT_MS);
     add_number(b, "group.share.min.record.lock.duration.ms", SIM_SHARE_LOCK_MS);
     add_number(b, "group.share.record.lock.duration.ms", SIM_SHARE_LOCK_MS);
-    add_number(b, "group.share.delivery.count.limit", SIM_SHARE_DELIVERY_LIMIT);
+    if (!p->retries_jobs)
+        add_number(b, "group.share.delivery.count.limit", SIM_SHARE_DELIVERY_LIMIT);
     add_number(b, "group.share.partition.max.record.locks", p->seed % 2 ? 100 : 2000);
     add_number(b, "share.coordinator.state.topic.min.isr", p->min_isr);
     strbuf_add_str(b, "errors.deadletterqueue.topic.name.prefix=" SIM_SHARE_DEAD_LETTERS "\n"
@@ -166,19 +167,30 @@ struct format_call {
     uint32_t count;
 };
 
+#define SHARE_CONFIGS_MAX 3
+
+// Keys and values in turn. A group that retries its jobs sets no key that has the default.
+static void list_share_configs(const struct plan *p, const char **out)
+{
+    *out++ = "share.auto.offset.reset";
+    *out++ = "earliest";
+    if (!p->retries_jobs) {
+        *out++ = "errors.deadletterqueue.topic.name";
+        *out++ = SIM_SHARE_DEAD_LETTERS;
+    }
+    if (!p->retries_jobs || !sim_share_reads_committed(p)) {
+        *out++ = "share.isolation.level";
+        *out = sim_share_reads_committed(p) ? "read_committed" : "read_uncommitted";
+    }
+}
+
 static void format_disk(void *data)
 {
     struct format_call *c = data;
     struct sim_node *n = c->node;
     struct errmsg msg = {.text = ""};
-    const char *const share_configs[] = {"share.auto.offset.reset",
-                                         "earliest",
-                                         "errors.deadletterqueue.topic.name",
-                                         SIM_SHARE_DEAD_LETTERS,
-                                         "share.isolation.level",
-                                         sim_share_reads_committed(n->sim->plan) ? "read_committed"
-                                                                                 : "read_uncommitted",
-                                         NULL};
+    const char *share_configs[2 * SHARE_CONFIGS_MAX + 1] = {0};
+    list_share_configs(n->sim->plan, share_configs);
     struct node_format f = {.id = n->id,
                             .cluster_id = sim_cluster_id(n->sim),
                             .dirs_count = n->dirs_count,

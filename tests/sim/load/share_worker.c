@@ -2,8 +2,9 @@
 // A member of the share group (KIP-932).
 //
 // It accepts, releases, rejects and renews records in any order, with its fetches or apart from them, and
-// always releases some records so that they reach the delivery limit. While faults last, it also stalls past
-// its locks, closes a session with records in hand, or dies and returns as a new member.
+// always releases some records so that they reach the delivery limit, or pass Kafka's if there is none. While
+// faults last, it also stalls past its locks, closes a session with records in hand, or dies and returns as a
+// new member.
 #include <stdlib.h>
 #include "core/base/hash.h"
 #include "core/protocol/gen/share_acknowledge_request.h"
@@ -20,6 +21,7 @@
 #define PARTITIONS PLAN_TXN_PARTITIONS
 #define HELD_MAX 4096     // offsets of a partition; more than a window has
 #define POISON_ONE_IN 40  // records
+#define POISON_FAILURES 6 // of such a record, if no limit ends them
 #define JOIN_WAIT_MS 2000 // the coordinator holds a heartbeat while it initializes partitions
 #define DRAIN_RECORDS 200 // of a fetch, once the clients are stopped
 #define KEPT (-1)         // in place of an acknowledge type
@@ -27,8 +29,9 @@
 
 struct held {
     log_offset offset;
-    bool gap;   // it has no record
-    int8_t ack; // in the request under way, or KEPT
+    bool gap;      // it has no record
+    int8_t ack;    // in the request under way, or KEPT
+    int16_t count; // of deliveries
 };
 
 struct session {
@@ -169,13 +172,22 @@ static void note(struct worker *w, int32_t partition, struct sim_share event)
 
 // ---- acknowledging
 
+// Without a limit, each such record stalls a small window for seconds. So the drain at the end accepts them.
+static bool is_poison(const struct worker *w, const struct held *h)
+{
+    const struct plan *p = sim_of(w)->plan;
+    if (p->retries_jobs && (h->count > POISON_FAILURES || w->link.client->stopped))
+        return false;
+    return hash_u64((uint64_t)h->offset + p->seed) % POISON_ONE_IN == 0;
+}
+
 static int8_t choose_ack(struct worker *w, const struct held *h, bool may_renew)
 {
     struct client *c = w->link.client;
     uint64_t draw = client_between(c, 0, 99);
     if (h->gap)
         return SIM_ACK_GAP;
-    if (hash_u64((uint64_t)h->offset + sim_of(w)->plan->seed) % POISON_ONE_IN == 0)
+    if (is_poison(w, h))
         return SIM_ACK_RELEASE;
     if (c->stopped || draw < 70)
         return SIM_ACK_ACCEPT;
@@ -232,7 +244,7 @@ static void take_ack_result(struct worker *w, int32_t partition, int error)
                                     .offset = h->offset,
                                     .ack = (enum sim_ack)h->ack});
         if (h->ack == KEPT || (h->ack == SIM_ACK_RENEW && error == KE_NONE))
-            held->list[kept++] = (struct held){h->offset, h->gap, KEPT};
+            held->list[kept++] = (struct held){h->offset, h->gap, KEPT, h->count};
     }
     held->count = kept;
 }
@@ -327,7 +339,7 @@ static struct held *hold(struct holding *held, log_offset offset)
         MUST(held->count < HELD_MAX);
         memmove(&held->list[at + 1], &held->list[at], (size_t)(held->count++ - at) * sizeof *held->list);
     }
-    held->list[at] = (struct held){offset, true, KEPT};
+    held->list[at] = (struct held){.offset = offset, .gap = true, .ack = KEPT};
     return &held->list[at];
 }
 
@@ -342,12 +354,14 @@ static void take_batch(struct worker *w, const struct kp_share_fetch_response_pa
             if (r.offset < p->acquired_records[i].first_offset ||
                 r.offset > p->acquired_records[i].last_offset)
                 continue;
-            hold(&w->held[p->partition_index], r.offset)->gap = false;
+            struct held *h = hold(&w->held[p->partition_index], r.offset);
+            h->gap = false;
+            h->count = p->acquired_records[i].delivery_count;
             note(w, p->partition_index,
                  (struct sim_share){.kind = SHARE_DELIVERED,
                                     .offset = r.offset,
                                     .value = share_value_of(r.value),
-                                    .count = p->acquired_records[i].delivery_count});
+                                    .count = h->count});
         }
     record_iter_fini(&it);
 }

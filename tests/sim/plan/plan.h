@@ -296,6 +296,7 @@ struct plan {
     bool mistakes;             // the operator makes some, and repairs only what health tells it to
     bool forgets;              // the coordinators have little memory, and an application fills it with names
     bool backfills;            // producers date their records back beyond producer.id.expiration.ms
+    bool retries_jobs;         // the share group has neither a delivery limit nor a dead-letter topic
     bool elr;                  // eligible leader replicas (KIP-966)
     bool tiered;               // every topic of the clients is
     uint32_t local_ms;         // their local.retention.ms

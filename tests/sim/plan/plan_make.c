@@ -413,6 +413,8 @@ static void make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     r = plan_random_make(seed, "brokers");
     p->uneven = plan_is_replicated(p) && plan_chance(&r, 50);
     p->crowded = p->uneven && !p->mirror && plan_chance(&r, 50);
+    r = plan_random_make(seed, "failing jobs");
+    p->retries_jobs = plan_has_share_group(p) && !p->mirror && plan_chance(&r, 40);
     r = plan_random_make(seed, "forgetting");
     p->forgets = plan_has_transactions(p) && !p->mirror && !p->mistakes && plan_chance(&r, 50);
     if (p->keeps_promises)

@@ -61,6 +61,7 @@ static const struct setting settings[] = {
     FLAG("crowded", crowded),
     FLAG("forgets", forgets),
     FLAG("backfills", backfills),
+    FLAG("retries-jobs", retries_jobs),
     FLAG("mistakes", mistakes),
     FLAG("elr", elr),
     FLAG("tiered", tiered),

@@ -139,6 +139,20 @@ static void a_late_acceptance_may_be_confirmed_for_a_dead_letter(void **state)
     finish(f, true, 2);
 }
 
+static void without_a_limit_only_a_member_ends_a_record(void **state)
+{
+    struct check_fixture *f = *state;
+    struct sim_share tenth = {.kind = SHARE_DELIVERED, .value = VALUE, .count = 10};
+    assert_caught_as(f, "every-record-ends", tell(f, 1, 5, tenth));
+    f->plan.retries_jobs = true;
+    tell(f, 1, 5, tenth);
+    acknowledge(f, 1, 5, SIM_ACK_RELEASE, SHARE_ACK_CONFIRMED);
+    assert_caught_as(f, "every-record-ends", finish(f, true, 0));
+    deliver(f, 1, 5);
+    acknowledge(f, 1, 5, SIM_ACK_REJECT, SHARE_ACK_CONFIRMED);
+    finish(f, true, 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 TEST_GROUP("check_shares")
@@ -151,6 +165,7 @@ TEST_GROUP("check_shares")
         TEST(an_aborted_record_may_not_be_delivered),
         TEST(a_refused_acceptance_does_not_finish_a_record),
         TEST(a_dead_letter_needs_a_reason),
+        TEST(without_a_limit_only_a_member_ends_a_record),
         TEST(a_late_acceptance_may_be_confirmed_for_a_dead_letter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

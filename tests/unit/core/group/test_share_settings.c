@@ -65,6 +65,21 @@ static void group_configs_override_broker_keys_within_their_bounds(void **state)
     assert_int_equal(s.reset_duration_ms, 120000);
 }
 
+static void only_a_dead_letter_topic_or_an_operator_limits_deliveries(void **state)
+{
+    struct fixture *f = *state;
+    const char *topic = "errors.deadletterqueue.topic.name";
+    assert_int_equal(history_feature(&f->metadata, FEATURE_SHARE_VERSION, 1), 0);
+    assert_int_equal(after_setting(f, topic, "dlq.g").delivery_count_limit, 0); // it would get no letters
+    assert_int_equal(history_feature(&f->metadata, FEATURE_SHARE_VERSION, 2), 0);
+    assert_int_equal(after_setting(f, topic, "dlq.g").delivery_count_limit, 5);
+    assert_int_equal(after_setting(f, topic, "").delivery_count_limit, 0);
+    assert_int_equal(after_setting(f, "share.delivery.count.limit", "5").delivery_count_limit, 5);
+    assert_int_equal(after_setting(f, "share.delivery.count.limit", NULL).delivery_count_limit, 0);
+    configure(f, "group.share.delivery.count.limit", "5");
+    assert_int_equal(after_setting(f, topic, "").delivery_count_limit, 5);
+}
+
 static void dead_letters_need_the_second_level(void **state)
 {
     struct fixture *f = *state;
@@ -128,6 +143,7 @@ TEST_GROUP("share_settings")
     const struct CMUnitTest tests[] = {
         GROUP_TEST(the_gate_needs_the_feature_and_capable_nodes),
         GROUP_TEST(group_configs_override_broker_keys_within_their_bounds),
+        GROUP_TEST(only_a_dead_letter_topic_or_an_operator_limits_deliveries),
         GROUP_TEST(dead_letters_need_the_second_level),
         cmocka_unit_test(durations_are_read_as_in_java),
         GROUP_TEST(bad_group_configs_are_refused),

@@ -143,6 +143,95 @@ static void failing_records_come_in_smaller_parts_and_end_as_dead_letters(void *
     assert_int_equal(coordinator.states[0].start, 4);
 }
 
+// Fetches until records come, and returns how long that took.
+static uint64_t ms_until_fetched(struct member *m)
+{
+    mono_us from = world_now(f.world);
+    member_send_fetch(m, 2 * LOCK_MS);
+    while (!client_has_reply(m->client))
+        world_run(f.world, 10);
+    return (world_now(f.world) - from) / 1000;
+}
+
+static void without_a_limit_a_record_comes_again_after_a_growing_delay(void **unused)
+{
+    static const uint64_t delays_ms[] = {0, 100, 200, 400, 800, 1600, 3200, 6400, 12800, 25600, 30000, 30000};
+    struct member *m = member_holding(1);
+    for (int failures = 1; failures <= 12; failures++) {
+        uint64_t delay_ms = delays_ms[failures - 1];
+        member_add_ack(m, 0, 0, "r");
+        assert_in_range(ms_until_fetched(m), delay_ms, delay_ms + 90);
+        assert_string_equal(member_receive(m), arena_printf(&f.arena, "0-0x%d", failures + 1));
+        assert_int_equal(coordinator.writes, failures);
+        assert_int_equal(share_figures().partitions->stuck_offset, failures < WINDOW_STUCK_FAILURES ? -1 : 0);
+    }
+    assert_int_equal(member_ack(m, 0, 0, "x"), KE_NONE);
+    assert_int_equal(coordinator.states[0].start, 1);
+    assert_int_equal(share_figures().partitions->stuck_offset, -1);
+}
+
+// A member that holds the first of `records`, which have failed `count` times under an earlier leader.
+static struct member *member_holding_failed(int32_t records, int16_t count)
+{
+    coordinator.batches[0][0] = (struct share_batch){0, records - 1, SHARE_AVAILABLE, count};
+    coordinator.states[0].batches_count = 1;
+    return member_holding(records);
+}
+
+static void expired_locks_and_closed_sessions_discard_nothing(void **unused)
+{
+    struct member *m = member_holding_failed(1, 5);
+    struct member *other = member_connect(1, 1);
+    assert_in_range(ms_until_fetched(other), LOCK_MS + 1500, LOCK_MS + 1700);
+    assert_string_equal(member_receive(other), "0-0x7");
+    member_disconnect(other);
+    assert_in_range(ms_until_fetched(m), 3100, 3300);
+    assert_string_equal(member_receive(m), "0-0x8");
+}
+
+static void a_delayed_record_lets_its_neighbours_and_new_records_pass(void **unused)
+{
+    struct member *m = member_holding_failed(2, 20);
+    member_add_ack(m, 0, 0, "r");
+    assert_string_equal(member_fetch(m), "1-1x21");
+    share_append(0, 3);
+    member_add_ack(m, 1, 1, "a");
+    assert_string_equal(member_fetch(m), "2-4x1");
+    assert_int_equal(coordinator.states[0].start, 0);
+}
+
+static void a_fetch_that_wants_more_bytes_wakes_when_a_delay_ends(void **unused)
+{
+    struct member *m = member_holding_failed(1, 5);
+    assert_int_equal(member_ack(m, 0, 0, "r"), KE_NONE);
+    m->request.min_bytes = 2;
+    assert_in_range(ms_until_fetched(m), 1500, 1700);
+    assert_string_equal(member_receive(m), "0-0x7");
+}
+
+static void the_delivery_count_stops_before_it_overflows(void **unused)
+{
+    struct member *m = member_holding_failed(1, WINDOW_COUNT_MAX);
+    member_add_ack(m, 0, 0, "r");
+    assert_in_range(ms_until_fetched(m), WINDOW_DELAY_MS_MAX, WINDOW_DELAY_MS_MAX + 90);
+    assert_string_equal(member_receive(m), "0-0x32000");
+    assert_int_equal(coordinator.batches[0][0].count, WINDOW_COUNT_MAX);
+}
+
+static void a_limit_or_a_dead_letter_topic_passes_a_stuck_record(void **unused)
+{
+    struct member *m = member_holding_failed(2, 20);
+    share_set_group("share.delivery.count.limit", "10");
+    member_add_ack(m, 0, 0, "r");
+    assert_string_equal(member_fetch(m), "1-1x21");
+    assert_int_equal(coordinator.states[0].start, 1);
+    share_set_group("share.delivery.count.limit", NULL);
+    share_set_group(DEAD_LETTER_TOPIC, "dlq.queue");
+    member_add_ack(m, 1, 1, "r");
+    assert_string_equal(member_fetch(m), "");
+    assert_string_equal(coordinator.letters, "1-1x21!");
+}
+
 static void a_rejected_record_is_kept_until_its_dead_letter_is_written(void **unused)
 {
     share_set_group(DEAD_LETTER_TOPIC, "dlq.queue");
@@ -505,6 +594,12 @@ TEST_GROUP("share_delivery")
         SHARE_TEST(a_bad_acknowledgement_changes_nothing),
         SHARE_TEST(a_lock_expires_unless_it_is_renewed),
         SHARE_TEST(failing_records_come_in_smaller_parts_and_end_as_dead_letters),
+        SHARE_TEST(without_a_limit_a_record_comes_again_after_a_growing_delay),
+        SHARE_TEST(expired_locks_and_closed_sessions_discard_nothing),
+        SHARE_TEST(a_delayed_record_lets_its_neighbours_and_new_records_pass),
+        SHARE_TEST(a_fetch_that_wants_more_bytes_wakes_when_a_delay_ends),
+        SHARE_TEST(the_delivery_count_stops_before_it_overflows),
+        SHARE_TEST(a_limit_or_a_dead_letter_topic_passes_a_stuck_record),
         SHARE_TEST(a_rejected_record_is_kept_until_its_dead_letter_is_written),
         SHARE_TEST(removing_the_dead_letter_topic_frees_stuck_records),
         SHARE_TEST(stuck_dead_letters_go_with_their_group),

@@ -76,7 +76,21 @@ static int after_reject(const struct model *m)
 
 static int after_release(const struct model *m, const struct cell *c)
 {
-    return c->count >= m->rules.delivery_limit ? after_reject(m) : SHARE_AVAILABLE;
+    int limit = m->rules.delivery_limit;
+    return limit > 0 && c->count >= limit ? after_reject(m) : SHARE_AVAILABLE;
+}
+
+static bool is_offered(const struct cell *c)
+{
+    return rests_in(c, SHARE_AVAILABLE) && c->deadline == 0;
+}
+
+static mono_us delay_end(const struct model *m, const struct cell *c)
+{
+    static const mono_us delays_ms[] = {100, 200, 400, 800, 1600, 3200, 6400, 12800, 25600, 30000};
+    if (m->rules.delivery_limit > 0 || c->count < 2)
+        return 0;
+    return m->now + delays_ms[c->count < 11 ? c->count - 2 : 9] * 1000;
 }
 
 static void advance(struct model *m)
@@ -108,11 +122,11 @@ struct fetch {
 static int throttle_of(const struct model *m, const struct cell *c)
 {
     int limit = m->rules.delivery_limit;
-    int from = limit <= 4 ? 2 : (limit + 1) / 2;
+    int from = limit == 0 ? 3 : limit <= 4 ? 2 : (limit + 1) / 2;
     if (c->count < from)
         return 0;
     int share = c->span / (1 << (c->count - from + 1));
-    return c->count >= limit - 1 || share == 0 ? 1 : share;
+    return (limit > 0 && c->count >= limit - 1) || share == 0 ? 1 : share;
 }
 
 static bool may_join(const struct model *m, const struct fetch *f, log_offset o)
@@ -128,7 +142,7 @@ static void acquire_batch(struct model *m, struct fetch *f, log_offset first, lo
     f->stopped |= f->taken >= f->wanted;
     for (log_offset o = first > m->start ? first : m->start; o <= last && !f->stopped; o++) {
         struct cell *c = &m->cells[o];
-        if (!rests_in(c, SHARE_AVAILABLE))
+        if (!is_offered(c))
             continue;
         bool full = o == m->end && (f->exact || !grown) && m->end - m->start >= m->rules.locks_max;
         f->stopped = full || !may_join(m, f, o);
@@ -287,7 +301,10 @@ static void pass_time(struct model *m)
     for (struct cell *c = &m->cells[m->start]; c < &m->cells[m->end]; c++) {
         if (rests_in(c, SHARE_ACQUIRED) && c->deadline <= m->now)
             pend(c, after_release(m, c), false);
-        if (rests_in(c, SHARE_ACQUIRED) && c->deadline < earliest)
+        if (rests_in(c, SHARE_AVAILABLE) && c->deadline <= m->now)
+            c->deadline = 0;
+        bool waits = rests_in(c, SHARE_ACQUIRED) || (rests_in(c, SHARE_AVAILABLE) && !is_offered(c));
+        if (waits && c->deadline < earliest)
             earliest = c->deadline;
     }
     assert_int_equal(window_expire(&m->w, &m->rules, m->now), earliest);
@@ -359,12 +376,14 @@ static void end_write(struct model *m)
     for (log_offset o = m->start; o < m->end; o++) {
         struct cell *c = &m->cells[o];
         m->facts[o].confirmed |= c->sent && succeeded && c->next == SHARE_ACKNOWLEDGED;
+        if (c->sent && succeeded)
+            c->deadline = c->next == SHARE_AVAILABLE ? delay_end(m, c) : 0;
         c->state = c->sent && succeeded ? c->next : c->state;
         c->next = c->sent && (succeeded || c->by_member) ? NOTHING : c->next;
         c->sent = false;
     }
     advance(m);
-    window_write_end(&m->w, succeeded);
+    window_write_end(&m->w, succeeded, &m->rules, m->now);
     mem_free(m->write.batches);
     m->writing = false;
 }
@@ -413,12 +432,12 @@ static void compare(const struct model *m)
         assert_true(r->first == o && r->last >= r->first);
         for (; o <= r->last; o++) {
             const struct cell *c = &m->cells[o];
-            bool same =
-                r->state == c->state && r->count == c->count && (r->change ? r->next : NOTHING) == c->next &&
-                (c->state != SHARE_ACQUIRED || (r->holder == c->holder && r->deadline == c->deadline));
+            bool same = r->state == c->state && r->count == c->count &&
+                        (r->change ? r->next : NOTHING) == c->next && r->deadline == c->deadline &&
+                        (c->state != SHARE_ACQUIRED || r->holder == c->holder);
             if (!same)
                 fail_msg("offset %lld differs at roll %llu", (long long)o, (unsigned long long)m->dice);
-            available = rests_in(c, SHARE_AVAILABLE) && o < available ? o : available;
+            available = is_offered(c) && o < available ? o : available;
         }
     }
     assert_int_equal(o, m->end);
@@ -431,7 +450,7 @@ static void change_rules(struct model *m)
 {
     m->rules = (struct window_rules){.locks_max = 5 + roll(m, 60),
                                      .lock_ms = 1000,
-                                     .delivery_limit = 2 + roll(m, 7),
+                                     .delivery_limit = roll(m, 3) ? 2 + roll(m, 7) : 0,
                                      .renewable = true,
                                      .dead_letters = roll(m, 2)};
 }
