@@ -105,8 +105,9 @@ void share_member_account(struct share_group_member *m)
 
 void share_state_account(struct share_group *c)
 {
-    int64_t bytes = ((int64_t)c->initializing.count + c->initialized.count + c->deleting.count) *
-                    FOOTPRINT_SHARE_PARTITION_BYTES;
+    int64_t bytes =
+        ((int64_t)c->initializing.count + c->initialized.count + c->deleting.count + c->appeared.count) *
+        FOOTPRINT_SHARE_PARTITION_BYTES;
     group_charge(c->group, bytes - c->state_bytes);
     c->state_bytes = bytes;
 }

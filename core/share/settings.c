@@ -125,7 +125,9 @@ static void override_number(struct share_settings *out, const struct share_broke
 
 static void override_reset(struct share_settings *out, struct slice value)
 {
-    if (slice_equal_str(value, "earliest"))
+    if (slice_equal_str(value, "latest"))
+        out->offset_reset = SHARE_RESET_LATEST;
+    else if (slice_equal_str(value, "earliest"))
         out->offset_reset = SHARE_RESET_EARLIEST;
     else if (strip_prefix(&value, BY_DURATION) && config_read_duration(value, &out->reset_duration_ms))
         out->offset_reset = SHARE_RESET_BY_DURATION;

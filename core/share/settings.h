@@ -22,7 +22,12 @@ struct image;
 bool share_groups_enabled(const struct image *image, struct errmsg *why);
 
 // Where a group starts in a partition for which it has no start offset.
-enum share_offset_reset { SHARE_RESET_LATEST, SHARE_RESET_EARLIEST, SHARE_RESET_BY_DURATION };
+enum share_offset_reset {
+    SHARE_RESET_UNSET, // as LATEST, except in a topic that appears while the group is subscribed to it
+    SHARE_RESET_LATEST,
+    SHARE_RESET_EARLIEST,
+    SHARE_RESET_BY_DURATION,
+};
 
 struct share_settings {
     int32_t session_timeout_ms;           // share.session.timeout.ms

@@ -54,6 +54,7 @@ LAST_EPOCHS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/epochs-run-out.p
 BACKFILLS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/backfills-over-failovers.plan'
 TXN_COORDINATOR = 'tests/unit/core/txn/test_txn coordinator'
 SHARE = 'tests/sim/runner/sim_run --quiet --jobs 1 --share --faults-ms 12000 --fault crash,stop,cut,elect --seeds 20'
+SHARE_MEMBERS = 'tests/unit/core/group/test_group share'
 MISTAKES = 'tests/sim/runner/sim_run --quiet --jobs 1 --mistakes --faults-ms 30000 --fault none --seeds 60'
 GROUPS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/group-changes-protocol.plan'
 DAMAGE = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault damage,crash,cut,restore-old --seeds 60'
@@ -304,6 +305,8 @@ BUGS = [
         'out.delivery_count_limit == 0', SHARE),
     Bug('delay-ends-unnoticed', 'core/server/share/share_partition_home.c', 'sp->changes += window_next(&sp->window, 0, &sp->rules) != offered;', '',
         'tests/unit/core/server/test_server_share share_delivery'),
+    Bug('new-topic-read-from-its-end', 'core/group/share/share_heartbeat.c', 'share_group_note_new_topics(c);', '', SHARE_MEMBERS),
+    Bug('new-topic-forgotten-at-a-failover', 'core/group/share/share_records.c', 'store_appeared(c, &value.unknown_tags);', '', SHARE_MEMBERS),
 
     # Recovery of the quorum
     Bug('old-voters-are-followed', 'core/server/controller_client/controller_channel.c', 'if (term >= ch->term_min) {', 'if (true) {', OLD_VOTERS),

@@ -31,6 +31,7 @@ void share_group_free(struct share_group *c)
     partition_set_free(&c->initializing);
     partition_set_free(&c->initialized);
     partition_set_free(&c->deleting);
+    partition_set_free(&c->appeared);
     group_charge(c->group, -c->state_bytes);
     c->group->share = NULL;
     mem_free(c);
@@ -91,6 +92,7 @@ void share_group_remove_member(struct share_group_member *m, const char *reason)
              "group=" SLICE_FMT " member=" SLICE_FMT " reason=%s", SLICE_ARG(c->group->id),
              SLICE_ARG(m->base.id), reason);
     rebalances_note(c->group, &m->base, reason);
+    share_group_note_new_topics(c);
     share_group_write_member_tombstones(m);
     share_group_free_member(m);
     share_group_update_epoch(c, true);

@@ -39,7 +39,8 @@ struct share_group {
     struct partition_set initializing; // may have state, and is not assigned yet
     struct partition_set initialized;  // has state
     struct partition_set deleting;     // topics, each as partition 0, whose state must go
-    int64_t state_bytes;               // charged to the group for these three
+    struct partition_set appeared; // topics, likewise, that were created under a subscription and lack state
+    int64_t state_bytes;           // charged to the group for these four
 
     struct share_group_action *action; // under way; a group has one at a time
     struct shard_timer join_wait;      // runs while joining members wait for `action`
@@ -87,6 +88,8 @@ void share_group_renew_session(struct share_group_member *m);
 
 // share_target.c: epochs and assignments.
 void share_group_raise_epoch(struct share_group *c, int32_t by);
+// Adds to `appeared`. Call it before a subscription changes or ends.
+void share_group_note_new_topics(struct share_group *c);
 // Raises the epoch if `changed` or if the assignable partitions changed, and initializes new partitions.
 void share_group_update_epoch(struct share_group *c, bool changed);
 int64_t share_group_target_delay_ms(struct share_group *c); // until the assignor may run again

@@ -115,6 +115,7 @@ static void stay(struct share_group_member *m, struct shard_call *call, const he
                  heartbeat_response *out)
 {
     struct share_group *c = m->group;
+    share_group_note_new_topics(c);
     share_group_update_epoch(c, update_member(m, call, in));
     share_group_renew_session(m);
     if (in->member_epoch == EPOCH_JOIN && shard_timer_running(&c->join_wait)) {

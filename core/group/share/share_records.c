@@ -8,6 +8,11 @@
 #include "core/protocol/gen/share_group_state_partition_metadata_value.h"
 #include "core/protocol/gen/share_group_target_assignment_member_value.h"
 #include "core/protocol/gen/share_group_target_assignment_metadata_value.h"
+#include "core/protocol/kraft_tags.h"
+
+// In the record of the group's state: the ids of the topics in `appeared`, 16 bytes each. Absent if there are
+// none. Kafka and earlier releases skip it.
+#define TAG_APPEARED_TOPICS 10000
 
 typedef struct kp_share_group_state_partition_metadata_value state_value;
 typedef struct kp_share_group_state_partition_metadata_value_topic_partitions_info stored_topic;
@@ -83,6 +88,29 @@ static void load_set(struct partition_set *set, const stored_topic *topics, int3
     partition_set_sort(set);
 }
 
+static void store_appeared(const struct share_group *c, struct kp_unknown_tags *tags)
+{
+    if (c->appeared.count == 0)
+        return;
+    struct uuid *ids = ARENA_ARRAY(scratch_of(c), ids, c->appeared.count);
+    for (int32_t i = 0; i < c->appeared.count; i++)
+        ids[i] = c->appeared.items[i].topic;
+    kp_tag_add(tags, TAG_APPEARED_TOPICS, slice_of(ids, (size_t)c->appeared.count * sizeof *ids),
+               scratch_of(c));
+}
+
+static void load_appeared(struct share_group *c, const struct kp_unknown_tags *tags)
+{
+    struct slice ids = kp_tag_get(tags, TAG_APPEARED_TOPICS);
+    struct assigned_partition p = {0};
+    partition_set_free(&c->appeared);
+    for (size_t at = 0; at + sizeof p.topic <= ids.len; at += sizeof p.topic) {
+        memcpy(&p.topic, ids.data + at, sizeof p.topic);
+        partition_set_add(&c->appeared, p);
+    }
+    partition_set_sort(&c->appeared);
+}
+
 void share_group_write_state(struct share_group *c)
 {
     state_value value = {.deleting_topics =
@@ -94,6 +122,7 @@ void share_group_write_state(struct share_group *c)
         value.deleting_topics[i].topic_id = c->deleting.items[i].topic;
         value.deleting_topics[i].topic_name = name_of(c, c->deleting.items[i].topic);
     }
+    store_appeared(c, &value.unknown_tags);
     put(c, RECORD_SHARE_STATE, SLICE_NULL, &value);
     share_state_account(c);
 }
@@ -110,6 +139,7 @@ static void replay_state(struct share_group *c, const state_value *value)
         partition_set_add(&c->deleting,
                           (struct assigned_partition){.topic = value->deleting_topics[i].topic_id});
     partition_set_sort(&c->deleting);
+    load_appeared(c, &value->unknown_tags);
 }
 
 // ---- members

@@ -104,12 +104,19 @@ static void join_wait_over(struct shard *s, struct shard_timer *t)
 }
 
 // A partition that was added to a topic of the group starts at 0, so that its first records are not skipped.
+// So does a topic that has appeared, unless the group has chosen where to start.
+static bool starts_at_zero(const struct share_group *c, struct uuid topic)
+{
+    return share_group_has_topic(&c->initialized, topic) ||
+           (share_group_has_topic(&c->appeared, topic) &&
+            share_group_settings(c).offset_reset == SHARE_RESET_UNSET);
+}
+
 static void start_initializing(struct share_group *c)
 {
     struct share_group_action *a = start(c, partition_set_copy(&c->initializing), SHARE_STATE_INITIALIZE);
     for (int32_t i = 0; i < a->partitions.count; i++)
-        a->starts[i] =
-            share_group_has_topic(&c->initialized, a->partitions.items[i].topic) ? 0 : START_BY_POLICY;
+        a->starts[i] = starts_at_zero(c, a->partitions.items[i].topic) ? 0 : START_BY_POLICY;
     share_positions_set_starts(c->group->shard, a);
     if (c->failures == 0)
         shard_timer_start(c->group->shard, &c->join_wait, SHARE_GROUP_JOIN_WAIT_MS, join_wait_over);
@@ -213,6 +220,7 @@ struct share_group_action *share_group_delete_topics(struct share_group *c,
     add_all(&c->deleting, topics);
     (void)remove_all(&c->initializing, topics, SAME_TOPIC);
     (void)remove_all(&c->initialized, topics, SAME_TOPIC);
+    (void)remove_all(&c->appeared, topics, SAME_TOPIC);
     return start_deleting(c);
 }
 
@@ -249,6 +257,7 @@ void share_group_forget_deleted_topics(struct share_group *c)
     bool changed = remove_deleted_topics(c, &c->initializing);
     changed |= remove_deleted_topics(c, &c->initialized);
     changed |= remove_deleted_topics(c, &c->deleting);
+    changed |= remove_deleted_topics(c, &c->appeared);
     if (changed)
         share_group_write_state(c);
 }
@@ -278,6 +287,7 @@ static int16_t store_results(struct share_group *c, const struct share_group_act
                 : remove_all(&c->initializing, &done, SAME_PARTITION)) {
         if (!deletes)
             add_all(&c->initialized, &done);
+        (void)remove_all(&c->appeared, &done, SAME_TOPIC);
         c->topics_version = -1;
         share_group_write_state(c);
     }

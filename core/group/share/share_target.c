@@ -96,6 +96,35 @@ void share_group_raise_epoch(struct share_group *c, int32_t by)
     share_group_write_target_epoch(c);
 }
 
+static bool knows_topic(const struct share_group *c, struct uuid topic)
+{
+    return share_group_has_topic(&c->initialized, topic) || share_group_has_topic(&c->initializing, topic) ||
+           share_group_has_topic(&c->deleting, topic) || share_group_has_topic(&c->appeared, topic);
+}
+
+// A topic may be created and filled before the next heartbeat. To start at its end would skip records that
+// were written for members who were waiting for them. The image does not tell a topic's age, but the stored
+// hash was taken when a subscription last changed, or later. So if the same subscriptions now give another
+// hash, the topics that the group does not know have appeared since, whichever coordinator it had then.
+void share_group_note_new_topics(struct share_group *c)
+{
+    if (c->topics_version == group_shard_of(c->group->shard)->topics_version)
+        return;
+    struct subscribed_topics topics = list_topics(c);
+    if (hash_topics(topics) == c->topics_hash)
+        return;
+    int32_t count = 0;
+    for (int32_t i = 0; i < topics.count; i++)
+        if (!knows_topic(c, topic_id(topics.items[i])))
+            topics.items[count++] = topics.items[i];
+    if (count == 0)
+        return;
+    for (int32_t i = 0; i < count; i++)
+        partition_set_add(&c->appeared, (struct assigned_partition){.topic = topic_id(topics.items[i])});
+    partition_set_sort(&c->appeared);
+    share_group_write_state(c);
+}
+
 void share_group_update_epoch(struct share_group *c, bool changed)
 {
     log_offset version = group_shard_of(c->group->shard)->topics_version;

@@ -182,7 +182,7 @@ static void choose_start(struct share_partition *sp, const struct share_settings
         share_partition__start_at(sp, sp->log_start);
     } else if (!sp->knows_end) {
         sp->retry_at = now_of(sp) + SHARE_RETRY_US;
-    } else if (settings->offset_reset == SHARE_RESET_LATEST) {
+    } else if (settings->offset_reset != SHARE_RESET_BY_DURATION) {
         share_partition__start_at(sp, sp->high_watermark);
     } else {
         time_ms wall = node_wall(sp->leader->broker->node);

@@ -7,6 +7,7 @@ import threading
 
 import pytest
 
+import group_wire
 import guarded
 import kraft
 import replicated
@@ -54,6 +55,17 @@ def test_a_member_needs_read_on_the_group_and_on_the_topic(cluster):
         stranger.epoch, session.epoch = session.epoch, session.epoch + 1
         assert stranger.acknowledge({partition: [(0, 0, RELEASE)]})[partition].ack_error == TOPIC_DENIED
         assert session.acknowledge({partition: [(0, 0, ACCEPT)]})[partition].ack_error == wire.NONE
+
+
+def test_a_waiting_group_gets_the_first_records_of_a_new_topic(cluster):
+    node = cluster.single(extra=SETTINGS)
+    with wire.Client(group_wire.coordinator([node], 'workers').port) as client:
+        kraft.wait_for('the join', lambda: share_wire.heartbeat(client, 'workers', 'member', 0, ['jobs'])[0] == wire.NONE)
+        client.create_topics(['jobs'])
+        kraft.wait_for('a leader', lambda: client.produce('jobs', wire.batch([b'job'] * 10))[0] == wire.NONE)
+    [partition] = share_wire.join([node], 'workers', 'member', ['jobs'])
+    with ShareSession(node.port, 'workers', [partition]) as session:
+        assert session.acquire() == {partition: [(0, 9, 1)]}
 
 
 def test_workers_on_several_loops_accept_each_record_once(cluster):

@@ -245,6 +245,63 @@ static void added_partitions_start_at_zero(void **state)
     assert_int_equal(sf->stored[6].start, 0);
 }
 
+static void a_topic_that_appears_under_a_subscription_starts_at_zero(void **state)
+{
+    struct share_fixture *sf = *state;
+    struct worker a = {.id = "a", .topics = "u"};
+    share_join(sf, &a);
+    add_topic(sf->f, "u", 2, 2);
+    share_join(sf, &(struct worker){.id = "b", .topics = "tu"});
+    assert_int_equal(stored_partitions(sf), ALL | OF_U(3U));
+    assert_true(sf->stored[8].start == 0 && sf->stored[9].start == 0);
+    assert_int_equal(sf->stored[0].start, -1);
+    assert_int_equal(group_find(sf->f->shard, GROUP)->share->appeared.count, 0);
+}
+
+static void a_topic_that_is_older_than_its_subscription_keeps_the_reset_policy(void **state)
+{
+    struct share_fixture *sf = *state;
+    struct worker a = {.id = "a"};
+    share_join(sf, &a);
+    add_topic(sf->f, "u", 2, 1);
+    a.topics = "tu";
+    assert_int_equal(share_beat(sf, &a, true), KE_NONE);
+    serve(sf);
+    assert_int_equal(sf->stored[8].start, -1);
+}
+
+static void a_chosen_reset_policy_also_holds_for_a_topic_that_appears(void **state)
+{
+    struct share_fixture *sf = *state;
+    struct worker a = {.id = "a", .topics = "u"};
+    assert_int_equal(
+        history_config(&sf->f->metadata, CONFIG_RESOURCE_GROUP, "g", "share.auto.offset.reset", "latest"), 0);
+    share_join(sf, &a);
+    add_topic(sf->f, "u", 2, 1);
+    assert_int_equal(share_beat(sf, &a, false), KE_NONE);
+    serve(sf);
+    assert_int_equal(sf->stored[8].start, -1);
+}
+
+// No heartbeat of the waiting member sees the topic, and the first attempt to initialize it fails.
+static void a_topic_has_appeared_for_later_coordinators_and_members_too(void **state)
+{
+    struct share_fixture *sf = *state;
+    share_join(sf, &(struct worker){.id = "a", .topics = "u"});
+    add_topic(sf->f, "u", 2, 1);
+    reload(sf->f, true);
+    advance(sf->f, SESSION_MS);
+    assert_string_equal(listed_as(sf->f), "share Empty");
+    reload(sf->f, true);
+    sf->unreachable = OF_U(1U);
+    share_join(sf, &(struct worker){.id = "b", .topics = "u"});
+    sf->unreachable = 0;
+    reload(sf->f, true);
+    serve(sf);
+    assert_int_equal(stored_partitions(sf), OF_U(1U));
+    assert_int_equal(sf->stored[8].start, 0);
+}
+
 static void a_partly_failed_topic_is_retried_whole_and_keeps_the_reset_policy(void **state)
 {
     struct share_fixture *sf = *state;
@@ -308,7 +365,7 @@ static void a_recreated_topic_is_a_new_one(void **state)
     add_topic(sf->f, "u", 3, 1);
     share_join(sf, &a);
     assert_int_equal(a.owned, ALL | OF_U(1U));
-    assert_int_equal(sf->stored[8].start, -1);
+    assert_int_equal(sf->stored[8].start, 0);
 }
 
 // Kafka's coordinator stores this while it resets an offset.
@@ -521,6 +578,10 @@ TEST_GROUP("share")
         SHARE_TEST(an_id_belongs_to_one_kind_of_group),
         SHARE_TEST(a_consumer_group_that_took_the_id_survives_loading),
         SHARE_TEST(added_partitions_start_at_zero),
+        SHARE_TEST(a_topic_that_appears_under_a_subscription_starts_at_zero),
+        SHARE_TEST(a_topic_that_is_older_than_its_subscription_keeps_the_reset_policy),
+        SHARE_TEST(a_chosen_reset_policy_also_holds_for_a_topic_that_appears),
+        SHARE_TEST(a_topic_has_appeared_for_later_coordinators_and_members_too),
         SHARE_TEST(a_partly_failed_topic_is_retried_whole_and_keeps_the_reset_policy),
         SHARE_TEST(the_next_coordinator_initializes_and_fences_the_late_call),
         SHARE_TEST(state_left_by_an_earlier_group_is_overtaken),

@@ -50,7 +50,8 @@ static void group_configs_override_broker_keys_within_their_bounds(void **state)
     configure(f, "group.share.delivery.count.limit", "3");
     struct share_settings s = after_setting(f, "share.isolation.level", "read_committed");
     assert_true(s.read_committed && s.renew_enabled);
-    assert_int_equal(s.offset_reset, SHARE_RESET_LATEST);
+    assert_int_equal(s.offset_reset, SHARE_RESET_UNSET);
+    assert_int_equal(after_setting(f, "share.auto.offset.reset", "latest").offset_reset, SHARE_RESET_LATEST);
     assert_int_equal(s.delivery_count_limit, 3);
     assert_int_equal(s.lock_duration_ms, 30000);
     assert_int_equal(after_setting(f, "share.delivery.count.limit", "7").delivery_count_limit, 7);
