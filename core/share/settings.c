@@ -84,7 +84,7 @@ void share_broker_settings_read(const struct image *image, const struct config_v
         .cluster = {entry_value, image_config(image, CONFIG_RESOURCE_BROKER, SLICE_LIT(""))},
         .file = file};
     *out = (struct share_broker_settings){
-        .defaults = {.renew_enabled = true, .dead_letter_topic = SLICE_LIT("")},
+        .defaults = {.read_committed = true, .renew_enabled = true, .dead_letter_topic = SLICE_LIT("")},
         .group_size_max = broker_number(&chain, "max.", "size"),
         .sessions_max = broker_number(&chain, "max.", "share.sessions"),
         .delivery_limit_is_set = is_set(&chain, SLICE_LIT("group.share.delivery.count.limit")),

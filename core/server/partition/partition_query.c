@@ -183,8 +183,10 @@ bool partition_watch_end(struct partition *p, leader_epoch since, struct partiti
     // records for the new ones at their offsets, and skip these.
     bool is_next = out->epoch - 1 == since && !(p->mirror && partition_mirror_has_switched_locked(p, since));
     bool leads_on = error == KE_NONE && (since < 0 || out->epoch == since || is_next);
+    // An empty log has nothing to hold back, and asking it would load it for every idle queue.
+    bool is_empty = out->high_watermark <= out->log_start;
     if (leads_on && last_stable)
-        *last_stable = plog_last_stable(p->log, out->high_watermark);
+        *last_stable = is_empty ? out->high_watermark : plog_last_stable(p->log, out->high_watermark);
     if (leads_on && watch && !list_is_linked(&watch->link)) {
         watch_set_collect(watch->set, ignore_change, NULL);
         (void)watch_set_park(watch->set, waiter, 1);

@@ -70,7 +70,7 @@ int partition_read_as_leader(struct partition *p, leader_epoch epoch, struct plo
 
 // For a reader that follows a leader's log by itself. True if the replica has led without a break or a
 // mirror's switch since the epoch `since` (-1: any). Only then is *last_stable set, and `watch` armed to wake
-// `waiter`. Both may be NULL; the last stable offset needs even an empty log loaded.
+// `waiter`. Both may be NULL.
 bool partition_watch_end(struct partition *p, leader_epoch since, struct partition_watch *watch,
                          struct waiter *waiter, struct partition_snapshot *out, log_offset *last_stable);
 

@@ -73,7 +73,6 @@ def test_consume_accepts_nothing_that_it_could_not_write(node):
 
 def test_consume_passes_markers_and_leaves_on_a_signal(node, background):
     queue(node, 'marks', 0)
-    share_wire.configure(node.port, 'marks', 'share.isolation.level', 'read_committed')
     follower = background(kraft.tool('kraft-admin'), 'consume', 'marks', '--share-group', 'marks', '--bootstrap-server', node.address)
     producer = txn_wire.Producer([node], 'marks')
     for value, commit in (('aborted', False), ('committed', True)):

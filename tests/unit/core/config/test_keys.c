@@ -49,6 +49,8 @@ static void every_key_is_the_references(void **state)
         assert_int_equal((k->flags & CONFIG_REQUIRED) != 0, json_is_true(json_object_get(line, "required")));
         if (strcmp(k->name, "flush.messages") == 0 || strcmp(k->name, "log.flush.interval.messages") == 0)
             assert_string_equal(text(line, "default"), FLUSH_NEVER); // Kraft syncs by default
+        else if (strcmp(k->name, "share.isolation.level") == 0)
+            assert_string_equal(text(line, "default"), "read_uncommitted"); // and delivers no aborted job
         else
             assert_true(slice_equal(slice_str(k->value), slice_str(text(line, "default"))));
         const char *valid = text(line, "valid");

@@ -355,9 +355,8 @@ static void a_trim_takes_the_start_offset_along(void **unused)
     assert_int_equal(coordinator.states[0].start, 150);
 }
 
-static void read_committed_archives_aborted_records(void **unused)
+static void aborted_records_are_archived_by_default(void **unused)
 {
-    share_set_group("share.isolation.level", "read_committed");
     struct member *m = member_connect(0, 1);
     share_append_transactional(7, 0, 3); // 0-2, aborted
     share_append_transactional(8, 0, 2); // 3-4
@@ -375,8 +374,16 @@ static void read_committed_archives_aborted_records(void **unused)
     assert_int_equal(coordinator.states[0].start, 13);
 }
 
+static void read_uncommitted_delivers_an_open_transaction(void **unused)
+{
+    share_set_group("share.isolation.level", "read_uncommitted");
+    share_append_transactional(7, 0, 3);
+    assert_string_equal(member_fetch(member_connect(0, 1)), "0-2x1");
+}
+
 static void a_waiting_fetch_follows_a_change_to_read_committed(void **unused)
 {
+    share_set_group("share.isolation.level", "read_uncommitted");
     struct member *m = member_connect(0, 1);
     member_send_fetch(m, LOCK_MS);
     share_set_group("share.isolation.level", "read_committed");
@@ -608,7 +615,8 @@ TEST_GROUP("share_delivery")
         SHARE_TEST(a_new_leader_delivers_the_gaps_of_the_stored_state),
         SHARE_TEST(offsets_that_compaction_removed_are_archived),
         SHARE_TEST(a_trim_takes_the_start_offset_along),
-        SHARE_TEST(read_committed_archives_aborted_records),
+        SHARE_TEST(aborted_records_are_archived_by_default),
+        SHARE_TEST(read_uncommitted_delivers_an_open_transaction),
         SHARE_TEST(a_waiting_fetch_follows_a_change_to_read_committed),
         SHARE_TEST(the_lock_limit_holds_until_the_oldest_record_is_finished),
         SHARE_TEST(a_fetch_gets_one_batch_however_few_bytes_it_allows),
