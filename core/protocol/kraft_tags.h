@@ -340,6 +340,8 @@ struct kp_scram_check kp_tag_get_scram_check(const struct kp_unknown_tags *tags)
 #define KP_TAG_TXN_SPAN 10101
 // TransactionLogValue of a complete transaction: core/txn/outcomes.c.
 #define KP_TAG_TXN_RUNS 10102
+// WriteTxnMarkers request, per marker: core/txn/attempt.c.
+#define KP_TAG_MARKER_ATTEMPTS 10104
 // RegisterBrokerRecord and BrokerRegistrationChangeRecord that fence: core/metadata/fence_reason.c.
 #define KP_TAG_FENCE_REASON 10000
 // PartitionRecord and PartitionChangeRecord: core/metadata/unclean_epoch.h.

@@ -169,6 +169,15 @@ static void markers_tried(struct shard *s, struct shard_action *action)
     mem_free(a);
 }
 
+// The markers of a loaded decision may have been sent before the load. A marker that raises the producer's
+// epoch cannot be taken for that of a later transaction.
+static enum attempt_kind next_attempt(const struct txn *t)
+{
+    if (t->bumps_epoch)
+        return ATTEMPT_UNTOLD;
+    return t->failures > 0 || t->position == SHARD_POSITION_LOADED ? ATTEMPT_REPEATED : ATTEMPT_FIRST;
+}
+
 static void send_markers(struct shard *s, struct shard_timer *timer)
 {
     struct txn *t = LIST_ENTRY(timer, struct txn, timer);
@@ -181,6 +190,7 @@ static void send_markers(struct shard *s, struct shard_timer *timer)
                    .commit = t->state == TXN_PREPARE_COMMIT,
                    .bumps_epoch = t->bumps_epoch,
                    .is_presumed = t->certainty == TXN_PRESUMED_ABORT},
+        .attempt = next_attempt(t),
         .txn = t,
     };
     arena_init(&a->arena);

@@ -5,14 +5,16 @@
 
 #include "core/base/types.h"
 #include "core/protocol/gen/transaction_log_value.h"
+#include "core/txn/attempt.h"
 #include "core/txn/span.h"
 
 struct txn_partition {
     struct slice topic;
     partition_id index;
-    int16_t error;        // the result for this partition
-    uint64_t guard;       // while its leader verifies it: a producer_guard
-    struct txn_span span; // once it has the marker
+    int16_t error;                 // the result for this partition
+    uint64_t guard;                // while its leader verifies it: a producer_guard
+    struct txn_span span;          // once it has the marker
+    struct marker_attempt attempt; // of the marker that is on its way
 };
 
 struct txn_partitions {

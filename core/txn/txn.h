@@ -87,6 +87,7 @@ struct txn_action {
 
     struct txn_marker marker;         // TXN_WRITE_MARKERS: the driver adds the coordinator epoch,
     struct txn_partitions partitions; // tries each partition once and sets its error and span, in any order
+    enum attempt_kind attempt;        // what the driver tells the leaders, with a number of its own
     struct txn *txn;                  // private
 };
 

@@ -331,6 +331,9 @@ BUGS = [
     Bug('healthy-transaction-is-aborted', 'core/txn/resolve.c', '? VERDICT_ONGOING :', '? VERDICT_ABORT :', TRANSACTIONS),
     Bug('lost-marker-stays-lost', 'core/server/partition/partition_unresolved.c', 'p->env->ops->resolve_txns != NULL', 'false', LOST_MARKER),
     Bug('late-marker-ends-the-next-transaction', 'core/server/partition/partition_unresolved.c', 'e->txn_first_offset < arrival', 'true', BROKER_FILES),
+    Bug('repeated-marker-leaves-no-fence', 'core/server/partition/partition_attempts.c', 'attempt->kind == ATTEMPT_REPEATED', 'false', BROKER_FILES),
+    Bug('marker-outlives-its-leader-epoch', 'core/server/partition/partition_attempts.c', ' || attempt->leader_epoch != p->state.epoch', '', BROKER_FILES),
+    Bug('repeated-marker-passes-for-the-first', 'core/txn/ending.c', 't->failures > 0 ||', '', TXN_COORDINATOR),
     Bug('every-pattern-pays', 'core/shard/name_patterns.c', '> (double)largest * kept', '> (double)largest * kept * 0', SIM),
     Bug('markers-not-retried', 'core/txn/ending.c', 'if (failed)', 'if (false)', SIM),
 

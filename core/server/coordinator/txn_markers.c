@@ -32,7 +32,8 @@ static void count_down(struct marker_write *w)
 static int16_t admit_to_groups(struct partition *p, void *state)
 {
     const struct marker_part *part = state;
-    return partition_admit_marker(p, &part->write->marker, part->write->resolves, &part->result->span);
+    return partition_admit_marker(p, &part->write->marker, &part->result->attempt, part->write->resolves,
+                                  &part->result->span);
 }
 
 static int16_t run_in_groups(struct shard *s, struct shard_call *call, void *state, int32_t item)
@@ -79,6 +80,7 @@ static void append(struct marker_write *w)
                                                    .size = sizeof batch,
                                                    .marker = &w->marker,
                                                    .resolves = w->resolves,
+                                                   .attempt = &part->result->attempt,
                                                    .arrival = part->arrival,
                                                    .span = &part->result->span};
         commit_add(&w->commit, &part->commit, part->partition);

@@ -39,6 +39,15 @@ static void local_done(struct marker_write *w)
 
 // ---- WriteTxnMarkers
 
+static void add_attempts(struct kp_unknown_tags *tags, struct txn_partitions partitions, struct arena *arena)
+{
+    size_t len = (size_t)partitions.count * MARKER_ATTEMPT_BYTES;
+    uint8_t *bytes = arena_alloc(arena, len);
+    for (size_t i = 0; i < (size_t)partitions.count; i++)
+        marker_attempt_encode(&partitions.items[i].attempt, bytes + i * MARKER_ATTEMPT_BYTES);
+    kp_tag_add(tags, KP_TAG_MARKER_ATTEMPTS, slice_of(bytes, len), arena);
+}
+
 static void build_request(void *request, struct broker_call *const *calls, int32_t count, struct arena *arena)
 {
     struct kp_write_txn_markers_request *out = request;
@@ -57,6 +66,8 @@ static void build_request(void *request, struct broker_call *const *calls, int32
             .coordinator_epoch = marker->coordinator_epoch,
             .transaction_version = marker->bumps_epoch ? TXN_LEVEL_BUMPS : 0,
         };
+        if (remote->round->action->attempt != ATTEMPT_UNTOLD)
+            add_attempts(&m->unknown_tags, remote->partitions, arena);
         if (marker->is_presumed)
             kp_tag_add_flag(&m->unknown_tags, KP_TAG_PRESUMED_ABORT, arena);
         for (struct txn_partitions rest = remote->partitions; rest.count > 0;) {
@@ -134,8 +145,24 @@ static struct txn_partitions take_led_by(struct txn_partitions *rest, const stru
     return taken;
 }
 
+// A coordinator stays on one loop for its whole epoch, even if it loads its log again, so the numbers rise.
+static void name_attempt(struct broker_loop *loop, struct txn_action *a)
+{
+    uint64_t number = ++loop->txn->attempts;
+    for (int32_t i = 0; i < a->partitions.count; i++) {
+        struct txn_partition *p = &a->partitions.items[i];
+        const struct image_topic *t = image_topic_named(loop->image, p->topic);
+        const struct image_partition *found = t && p->index >= 0 ? topic_partition(t, p->index) : NULL;
+        p->attempt = (struct marker_attempt){.topic_id = found ? topic_id(t) : UUID_ZERO,
+                                             .number = number,
+                                             .leader_epoch = found ? found->epoch : -1,
+                                             .kind = a->attempt};
+    }
+}
+
 static void write_markers(struct broker_loop *loop, struct txn_action *a)
 {
+    name_attempt(loop, a);
     struct txn_partitions rest = a->partitions;
     struct round *r = arena_alloc(&a->arena, sizeof *r);
     *r = (struct round){.action = a, .local = {.marker = a->marker, .done = local_done}, .outstanding = 1};

@@ -11,6 +11,7 @@ struct txn_loop {
     struct broker_calls markers;       // WriteTxnMarkers, to leaders
     struct list writes;                // struct marker_write that wait for their commit
     struct txn_resolver *resolver;     // NULL on all loops but the first
+    uint64_t attempts;                 // to write markers, by the coordinators of this loop
     struct node_task stop;
     bool stopped;
 };

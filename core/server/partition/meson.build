@@ -7,6 +7,7 @@ server_sources += files(
   'partition.c',
   'partition_adoption.c',
   'partition_append.c',
+  'partition_attempts.c',
   'partition_cut.c',
   'partition_damage.c',
   'partition_follow.c',

@@ -7,6 +7,7 @@
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/server/partition/partition_adoption.h"
+#include "core/server/partition/partition_attempts.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_outages.h"
 #include "core/server/partition/partition_priv.h"
@@ -94,6 +95,7 @@ void partition_unref(struct partition *p)
     mem_free(p->damage.given_up);
     partition_forget_outages(p);
     partition_forget_unresolved(p);
+    partition_forget_attempts(p);
     partition_usage_fini(p);
     mutex_fini(&p->lock);
     mutex_fini(&p->io_lock);

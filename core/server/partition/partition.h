@@ -29,6 +29,7 @@ struct broker_env;
 struct node_pool;
 struct txn_span;
 struct unresolved_txn;
+struct marker_attempt;
 
 struct partition; // partition_priv.h
 
@@ -68,6 +69,7 @@ struct append_entry {
     struct chunk *rewritten;               // owner of `batch` where it was recompressed; or NULL
     const struct txn_marker *marker;       // what the batch says if it is a marker; else NULL
     const struct unresolved_txn *resolves; // the only transaction that the marker may end; NULL: any
+    const struct marker_attempt *attempt;  // of the marker; may be NULL
     log_offset arrival;                    // of a marker, from partition_marker_arrival
     struct txn_span *span;                 // out, unless it is NULL: where the marker's transaction lies
     producer_guard guard;                  // of a transactional batch

@@ -10,6 +10,7 @@
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition.h"
 #include "core/server/partition/partition_adoption.h"
+#include "core/server/partition/partition_attempts.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/mirror/partition_mirror.h"
@@ -156,6 +157,13 @@ static bool check_against_log(struct stretch *s, struct producer_states *states,
         may_overtake(s, states, e, &b)) {
         e->follows_refused = true;
         fail(s->p, e, KE_NOT_ENOUGH_REPLICAS);
+        return false;
+    }
+    int16_t outdated =
+        (int16_t)(verdict == PRODUCER_OK ? partition_admit_attempt_locked(s->p, e->marker, e->attempt)
+                                         : KE_NONE);
+    if (outdated != KE_NONE) {
+        fail(s->p, e, outdated);
         return false;
     }
     if ((verdict == PRODUCER_OK || verdict == PRODUCER_OUT_OF_ORDER) && meets_unresolved(s, e, &b)) {

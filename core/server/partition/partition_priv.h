@@ -105,6 +105,7 @@ struct partition {
     struct partition_report report;
     struct partition_adoption adoption;
     struct partition_unresolved unresolved;
+    struct marker_fences *fences; // partition_attempts.h; NULL none
     struct partition_log
         *log; // NULL when deleted, or when its directory is offline since before it was opened
     struct topic_rules *rules;    // one reference

@@ -6,6 +6,7 @@
 #include "core/base/mem.h"
 #include "core/metadata/image.h"
 #include "core/server/partition/partition_adoption.h"
+#include "core/server/partition/partition_attempts.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/tier/partition_tier.h"
@@ -243,12 +244,15 @@ int16_t partition_admit_txn_batch(struct partition *p, int64_t producer_id, int1
 }
 
 int16_t partition_admit_marker(struct partition *p, const struct txn_marker *marker,
-                               const struct unresolved_txn *resolves, struct txn_span *span)
+                               const struct marker_attempt *attempt, const struct unresolved_txn *resolves,
+                               struct txn_span *span)
 {
     int16_t error;
     const struct producer_states *producers = lock_for_write(p, &error);
     if (producers)
         error = (int16_t)error_map_producer(producer_states_check_marker(producers, marker));
+    if (error == KE_NONE)
+        error = partition_admit_attempt_locked(p, marker, attempt);
     if (error == KE_NONE && !partition_admits_marker_locked(p, marker, resolves, p->state.log_end, span))
         error = KE_NOT_ENOUGH_REPLICAS;
     mutex_unlock(&p->lock);

@@ -43,6 +43,7 @@ bool partition_admits_txn_batch_locked(struct partition *p, int64_t producer_id,
 // A coordinator repeats a marker if its connection breaks. The first copy may then still wait for the disk,
 // while the second copy ends the transaction and the producer begins its next one. Without a new producer
 // epoch, the first copy would end that one too. So a marker ends no transaction that began after it arrived.
+// This is all that a leader can do about a marker that names no attempt (partition_attempts.h).
 log_offset partition_marker_arrival(const struct partition *p); // takes no lock
 bool partition_marker_is_overtaken_locked(struct partition *p, int64_t producer_id, log_offset arrival);
 void partition_publish_end_locked(struct partition *p); // after the leader's log has grown
@@ -58,7 +59,8 @@ bool partition_admits_marker_locked(struct partition *p, const struct txn_marker
 int16_t partition_admit_txn_batch(struct partition *p, int64_t producer_id, int16_t producer_epoch,
                                   producer_guard guard);
 int16_t partition_admit_marker(struct partition *p, const struct txn_marker *marker,
-                               const struct unresolved_txn *resolves, struct txn_span *span);
+                               const struct marker_attempt *attempt, const struct unresolved_txn *resolves,
+                               struct txn_span *span);
 
 // ---- the resolver
 

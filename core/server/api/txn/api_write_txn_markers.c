@@ -91,6 +91,9 @@ static struct marker_write write_of(struct arena *arena, const asked_marker *ask
         for (int32_t j = 0; j < asked->topics[i].partition_indexes_count; j++)
             w.partitions.items[w.partitions.count++] = (struct txn_partition){
                 .topic = asked->topics[i].name, .index = asked->topics[i].partition_indexes[j]};
+    struct slice attempts = kp_tag_get(&asked->unknown_tags, KP_TAG_MARKER_ATTEMPTS);
+    for (int32_t i = 0; i < w.partitions.count; i++)
+        w.partitions.items[i].attempt = marker_attempt_decode(attempts, (size_t)i);
     return w;
 }
 

@@ -15,6 +15,7 @@
 #include "core/record/batch.h"
 #include "core/record/builder.h"
 #include "core/server/partition/append_queue.h"
+#include "core/server/partition/partition_attempts.h"
 #include "core/server/partition/partition_unresolved.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/replica_manager.h"
@@ -324,7 +325,7 @@ static void leave_unresolved(struct broker *b, struct partition *p) {}
 static void offer_the_next_commit(void)
 {
     struct txn_marker next = {.producer_id = 8, .commit = true};
-    assert_int_equal(partition_admit_marker(watched, &next, NULL, NULL), KE_NOT_ENOUGH_REPLICAS);
+    assert_int_equal(partition_admit_marker(watched, &next, NULL, NULL, NULL), KE_NOT_ENOUGH_REPLICAS);
 }
 
 static void append_a_lost_abort(void *data)
@@ -375,17 +376,23 @@ static void append_in_transaction(int32_t sequence)
     assert_int_equal(e.error, KE_NONE);
 }
 
-static int16_t append_abort(log_offset arrival)
+static int16_t append_marker(struct txn_marker marker, const struct marker_attempt *attempt,
+                             log_offset arrival)
 {
-    struct txn_marker marker = {.producer_id = 8};
     time_ms now = node_wall(world_host_node(f.host));
     uint8_t bytes[MARKER_BYTES];
     marker_build(&marker, now, bytes);
-    struct append_entry e = {.batch = bytes, .size = sizeof bytes, .marker = &marker, .arrival = arrival};
+    struct append_entry e = {
+        .batch = bytes, .size = sizeof bytes, .marker = &marker, .attempt = attempt, .arrival = arrival};
     struct wake_list wl = {.count = 0};
     assert_int_equal(partition_append(watched, &(struct append_entry *){&e}, now, &wl), 0);
     wake_list_send(&wl);
     return e.error;
+}
+
+static int16_t append_abort(log_offset arrival)
+{
+    return append_marker((struct txn_marker){.producer_id = 8}, NULL, arrival);
 }
 
 static void append_a_late_copy_of_an_abort(void *data)
@@ -403,6 +410,58 @@ static void a_marker_that_has_waited_for_the_disk_does_not_end_the_next_transact
     send_batches(0, 2);
     expect_batches(0, 2);
     assert_true(world_call_bare(world_host_node(f.host), append_a_late_copy_of_an_abort, NULL));
+}
+
+static struct marker_attempt attempt_of(enum attempt_kind kind, uint64_t number)
+{
+    return (struct marker_attempt){watched->topic_id, number, watched->state.epoch, kind};
+}
+
+// The marker arrives only now.
+static int16_t deliver(int64_t producer_id, int32_t coordinator_epoch, struct marker_attempt attempt)
+{
+    struct txn_marker marker = {.producer_id = producer_id, .coordinator_epoch = coordinator_epoch};
+    return append_marker(marker, &attempt, partition_marker_arrival(watched));
+}
+
+static void deliver_given_up_attempts(void *data)
+{
+    append_in_transaction(0);
+    assert_int_equal(deliver(8, 0, attempt_of(ATTEMPT_REPEATED, 12)), KE_NONE);
+    append_in_transaction(1);
+    for (int64_t other = 100; other < 140; other++) // enough for a sweep of the fences
+        assert_int_equal(deliver(other, 0, attempt_of(ATTEMPT_REPEATED, 50)), KE_NONE);
+    assert_int_equal(deliver(8, 0, attempt_of(ATTEMPT_FIRST, 10)), KE_TRANSACTION_COORDINATOR_FENCED);
+    assert_int_equal(deliver(8, 0, attempt_of(ATTEMPT_REPEATED, 11)), KE_TRANSACTION_COORDINATOR_FENCED);
+    assert_int_equal(deliver(8, 0, attempt_of(ATTEMPT_FIRST, 13)), KE_NONE);
+    append_in_transaction(2);
+    assert_int_equal(deliver(8, 1, attempt_of(ATTEMPT_REPEATED, 1)), KE_NONE); // by the next coordinator
+    assert_int_equal(deliver(8, 0, attempt_of(ATTEMPT_FIRST, 14)), KE_TRANSACTION_COORDINATOR_FENCED);
+}
+
+static void a_marker_that_was_repeated_meanwhile_does_not_end_the_next_transaction(void **state)
+{
+    send_batches(0, 2);
+    expect_batches(0, 2);
+    assert_true(world_call_bare(world_host_node(f.host), deliver_given_up_attempts, NULL));
+}
+
+static void deliver_attempts_for_other_leaders(void *data)
+{
+    struct marker_attempt present = attempt_of(ATTEMPT_FIRST, 1), earlier = present, namesake = present;
+    earlier.leader_epoch--;
+    namesake.topic_id.b[0] ^= 1;
+    append_in_transaction(0);
+    assert_int_equal(deliver(8, 0, earlier), KE_NOT_LEADER_OR_FOLLOWER);
+    assert_int_equal(deliver(8, 0, namesake), KE_NOT_LEADER_OR_FOLLOWER);
+    assert_int_equal(deliver(8, 0, present), KE_NONE);
+}
+
+static void a_marker_for_another_leader_epoch_or_a_deleted_topic_is_refused(void **state)
+{
+    send_batches(0, 2);
+    expect_batches(0, 2);
+    assert_true(world_call_bare(world_host_node(f.host), deliver_attempts_for_other_leaders, NULL));
 }
 
 static void try_a_small_append(void)
@@ -707,6 +766,8 @@ TEST_GROUP("broker_files")
         TEST(a_batch_is_withdrawn_in_the_middle_of_its_roll),
         TEST(a_lost_marker_that_waits_for_a_roll_is_not_overtaken_by_the_next),
         TEST(a_marker_that_has_waited_for_the_disk_does_not_end_the_next_transaction),
+        TEST(a_marker_that_was_repeated_meanwhile_does_not_end_the_next_transaction),
+        TEST(a_marker_for_another_leader_epoch_or_a_deleted_topic_is_refused),
         TEST(another_loop_does_not_append_during_a_roll),
         TEST(a_roll_without_space_refuses_the_batch_and_a_retry_succeeds),
         TEST(the_first_roll_after_a_crash_syncs_on_the_pool),

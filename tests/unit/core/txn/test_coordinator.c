@@ -381,6 +381,25 @@ static void markers_are_retried_until_written_or_the_topic_is_gone(void **state)
     assert_string_equal(state_of(f), "CompleteCommit");
 }
 
+static void a_marker_without_a_new_epoch_tells_whether_it_is_repeated(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = start(f, false);
+    assert_int_equal(end(f, &p, true), KE_NONE);
+    assert_int_equal(next_action(f)->attempt, ATTEMPT_FIRST);
+    assert_int_equal(write_markers(f, 0x1), 0x1);
+    advance(f, 1000);
+    assert_int_equal(next_action(f)->attempt, ATTEMPT_REPEATED);
+    assert_int_equal(write_markers(f, 0x1), 0x1);
+    reload(f);
+    assert_int_equal(next_action(f)->attempt, ATTEMPT_REPEATED);
+    assert_int_equal(write_markers(f, 0), 0x1);
+    assert_int_equal(add(f, &p, 0), KE_NONE);
+    assert_int_equal(end(f, &p, false), KE_NONE);
+    assert_int_equal(next_action(f)->attempt, ATTEMPT_FIRST);
+    assert_int_equal(write_markers(f, 0), 0x1);
+}
+
 static void a_partition_with_a_later_epoch_does_not_block_the_transactional_id(void **state)
 {
     struct fixture *f = *state;
@@ -778,6 +797,7 @@ TEST_GROUP("coordinator")
         TXN_TEST(the_last_commit_of_version_2_is_known_by_its_epoch),
         TXN_TEST(markers_follow_the_decision_and_precede_the_completion),
         TXN_TEST(markers_are_retried_until_written_or_the_topic_is_gone),
+        TXN_TEST(a_marker_without_a_new_epoch_tells_whether_it_is_repeated),
         TXN_TEST(a_partition_with_a_later_epoch_does_not_block_the_transactional_id),
         TXN_TEST(the_next_transaction_waits_for_the_markers_but_not_for_long),
         TXN_TEST(a_repeated_end_gets_the_same_answer_from_a_new_coordinator),
