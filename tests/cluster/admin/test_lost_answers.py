@@ -108,3 +108,16 @@ def test_deletion_of_a_group(site):
     kraft.admin(broker.address, 'groups', 'reset-offsets', 'g', '--topic', 'read', '--to-earliest')
     assert line.admin(group_wire.DELETE_GROUPS, broker, 'groups delete g').stdout == 'deleted group g\n'
     line.admin(group_wire.DELETE_GROUPS, broker, 'groups delete g', status=1)
+
+
+@pytest.mark.parametrize('name, options, properties, copies', [
+    ('default', '', '', 1), ('one-ack', '--acks 1', '', 2), ('one-ack-in-file', '', 'acks=1', 2),
+    ('declined', '', 'enable.idempotence=false', 2), ('demanded', '--idempotent', 'enable.idempotence=false', 1)])
+def test_a_produced_line_is_stored_once_unless_idempotence_is_declined(site, tmp_path, name, options, properties, copies):
+    broker, _, line = site
+    (tmp_path / 'client').write_text(properties)
+    (tmp_path / 'input').write_text('tea\n')
+    kraft.admin(broker.address, 'topics', 'create', name, '--replication-factor', '1')
+    kraft.wait_for('the leader', lambda: kraft.admin(broker.address, 'topics', 'offsets', name, check=False).returncode == 0)
+    line.admin(wire.PRODUCE, broker, f'produce {name} --file {tmp_path}/input -F {tmp_path}/client {options}')
+    assert kraft.admin(broker.address, 'consume', name, '--from-beginning', '-e').stdout == 'tea\n' * copies

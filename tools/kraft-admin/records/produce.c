@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "core/base/time_text.h"
+#include "core/config/check.h"
 #include "tools/cli/named_file.h"
 #include "tools/kraft-admin/session/dry_run.h"
 #include "tools/kraft-admin/session/group_client.h"
@@ -157,6 +158,12 @@ static int produce_lines(struct produce *c)
     return ADMIN_OK;
 }
 
+static bool declines_idempotence(struct admin *a)
+{
+    return text_equal_fold(config_trim(config_values_get(admin_properties(a), "enable.idempotence")),
+                           "false");
+}
+
 // Reads the options. ADMIN_OK or ADMIN_USAGE.
 static int read_options(struct producer *p)
 {
@@ -166,7 +173,6 @@ static int read_options(struct producer *p)
     if (!admin_need(p->a, "topic"))
         return ADMIN_USAGE;
     p->topic = args_value(args, "topic");
-    p->idempotent = args_flag(args, "idempotent");
     p->auto_create = args_flag(args, "auto-create");
     p->only_counts = admin_is_dry(p->a);
     p->opts = BUILDER_OPTIONS_DEFAULT;
@@ -185,8 +191,9 @@ static int read_options(struct producer *p)
         p->acks = (int16_t)(*acks - '0');
     else
         return admin_usage(p->a, "--acks must be 0, 1 or all");
-    if (p->idempotent && p->acks != -1)
+    if (args_flag(args, "idempotent") && p->acks != -1)
         return admin_usage(p->a, "--idempotent needs --acks all");
+    p->idempotent = args_flag(args, "idempotent") || (p->acks == -1 && !declines_idempotence(p->a));
     return ADMIN_OK;
 }
 
@@ -209,7 +216,6 @@ static int read_record_options(struct produce *c, struct record_header *headers)
     if (c->json && (c->separator || c->tombstones))
         return admin_usage(
             a, "JSON input has its own keys and tombstones; omit --key-separator and --tombstones");
-    c->producer.idempotent |= c->json && c->producer.acks == -1; // a copy must not gain duplicates
     return ADMIN_OK;
 }
 
@@ -314,8 +320,10 @@ static const struct args_option produce_options[] = {
     {"repartition", NULL, "ignore the partitions that JSON input names"},
     {"auto-create", NULL, "let the broker create the topic if auto.create.topics.enable allows it"},
     {"compression", "CODEC", "none (default), gzip, snappy, lz4 or zstd"},
-    {"acks", "ACKS", "0, 1 or all (default)"},
-    {"idempotent", NULL, "do not store a record twice when it is retried"},
+    {"acks", "ACKS", "0, 1 or all (default); with 0 or 1, a record can be lost or stored twice"},
+    {"idempotent", NULL,
+     "do not store a record twice when it is retried (default with --acks all, unless the client property "
+     "enable.idempotence is false)"},
     {"batch-bytes", "BYTES", "maximum batch size before compression (default: 500000)"},
     {"keep-cr", NULL, "keep the CR of a CRLF line ending"},
     {"skip-blank", NULL, "omit blank lines instead of sending empty records"},

@@ -448,6 +448,16 @@ int producer_add_record(struct producer *p, const struct record *r, int64_t posi
     return status;
 }
 
+// A broker gets its producer ids from the controllers.
+static int refuse_without_id(struct producer *p, int error)
+{
+    int status = admin_refusal(p->a, SLICE_LIT("producer id"), error, SLICE_NULL);
+    if (strcmp(p->a->verb, "produce") == 0 && !args_flag(&p->a->args, "idempotent"))
+        (void)admin_refused(p->a, "nothing was sent; see 'kraft-admin health'. The client property "
+                                  "enable.idempotence=false needs no id, but can store a record twice");
+    return status;
+}
+
 static int take_producer_id(struct producer *p)
 {
     if (p->transaction) {
@@ -468,8 +478,11 @@ static int take_producer_id(struct producer *p)
            admin_retry(p->a, &failing_since));
     if (rc)
         return admin_failed(p->a, rc);
+    // This error names the cluster, but the right to write to any topic would have been enough.
+    if (r.error_code == KE_CLUSTER_AUTHORIZATION_FAILED)
+        return admin_refusal(p->a, slice_str(p->topic), KE_TOPIC_AUTHORIZATION_FAILED, SLICE_NULL);
     if (r.error_code)
-        return admin_refusal(p->a, SLICE_LIT("producer id"), r.error_code, SLICE_NULL);
+        return refuse_without_id(p, r.error_code);
     p->opts.producer_id = r.producer_id;
     p->opts.producer_epoch = r.producer_epoch;
     return ADMIN_OK;
