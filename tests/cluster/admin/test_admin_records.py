@@ -78,8 +78,29 @@ def test_the_last_records_are_counted_across_markers_and_aborted_records(cluster
     for value in 'abcdefg':
         assert producer.send(topic.name, value) == 0 and producer.end(commit=value in 'abcf') == 0
     kraft.wait_for('the last marker', lambda: json.loads(topic.run('topic offsets', '-o', 'json').stdout)[0]['end_offset'] == 14)
-    assert topic.values('--last', '3') == list('efg')
-    assert topic.values('--last', '3', '--committed') == topic.values('--offset', '-3', '-e', '--committed') == list('bcf')
+    assert topic.values('--last', '3', '--isolation-level', 'read_uncommitted') == list('efg')
+    assert topic.values('--last', '3', '--committed') == topic.values('--offset', '-3', '-e') == list('bcf')
+
+
+def test_only_committed_records_are_printed_unless_a_level_is_named(cluster, tmp_path):
+    topic = create(cluster.single(extra={'transaction.state.log.num.partitions': 1, 'offsets.topic.num.partitions': 1,
+                                         'group.initial.rebalance.delay.ms': 0}), 'held', 1)
+    producer = txn_wire.Producer([topic.node])
+    assert (producer.send(topic.name, 'aborted'), producer.end(False), producer.send(topic.name, 'committed'), producer.end()) == (0, 0, 0, 0)
+    assert producer.send(topic.name, 'open') == 0
+    topic.put([{'value': 'plain'}])
+    for line, printed in (('--from-beginning -e', 'committed\n'), ('--last 5', 'committed\n'), ('--from-beginning -e -g g', 'committed\n'),
+                          ('--since 1h --idle-timeout 300', 'committed\n'), ('-p 0 --offset 4 --until 2999-01-01', '')):
+        done = topic.run('consume', *line.split())
+        assert done.stdout == printed and 'an open transaction holds back held-0 from offset 4 on' in done.stderr, line
+    assert not topic.run('consume', '--from-beginning', '-n', '1').stderr
+    (tmp_path / 'client').write_text('isolation.level=read_uncommitted\n')
+    with_file = ('--from-beginning', '-e', '-F', tmp_path / 'client')
+    assert topic.values(*with_file) == ['aborted', 'committed', 'open', 'plain']
+    assert topic.values(*with_file, '--committed') == topic.values(*with_file, '--isolation-level', 'read_committed') == ['committed']
+    assert producer.end() == 0
+    kraft.wait_for('the rest', lambda: topic.values('--from-beginning', '-e') == ['committed', 'open', 'plain'])
+    assert not topic.run('consume', '--last', '5').stderr
 
 
 def test_the_last_records_can_be_followed(hourly, background):

@@ -260,7 +260,7 @@ def test_committed_leaves_out_an_aborted_transaction_from_its_middle_on(cluster)
         f.write(wire.batch([b'd', b'e'], attributes=0x10, producer=(7, 0, 3), base=3) + marker(5, False))
         f.write(wire.batch([b'kept'], attributes=0x10, producer=(7, 0, 5), base=6) + marker(7, True))
     n.start()
-    assert len(admin(n, 'consume', '--topic', 'aborted', '--from-beginning', '--exit-eof').stdout.split()) == 6
+    assert len(admin(n, 'consume', '--topic', 'aborted', '--from-beginning', '--exit-eof', '--isolation-level', 'read_uncommitted').stdout.split()) == 6
     for offset in range(7):
         done = admin(n, 'consume', '--topic', 'aborted', '--partition', '0', '--offset', str(offset), '--exit-eof', '--committed')
         assert done.stdout == 'kept\n', offset

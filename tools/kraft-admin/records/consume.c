@@ -76,6 +76,30 @@ static int warn_of_filter(struct consumer *consumer)
     return ADMIN_OK;
 }
 
+// An open transaction hides all records after it, also those of other producers. A run that ends by itself
+// would look as if the partition had no more. Whoever has named an isolation level expects that.
+static void warn_of_open_transactions(const struct consumer *c)
+{
+    bool is_chosen = args_flag(&c->a->args, "committed") || args_flag(&c->a->args, "isolation-level");
+    if (is_chosen || c->left == 0 || interrupted)
+        return;
+    const struct source_partition *first = NULL;
+    int64_t count = 0;
+    for (int32_t i = 0; i < c->sources_count; i++) {
+        const struct source_partition *s = &c->sources[i];
+        if (s->next >= s->stable && s->stable < s->end && count++ == 0)
+            first = s;
+    }
+    if (first)
+        (void)admin_refused(
+            c->a,
+            "warning: an open transaction holds back %s-%d from offset %lld on%s; "
+            "'kraft-admin txn blockers' shows it, and --isolation-level read_uncommitted reads past it",
+            first->topic->name, first->index, (long long)first->stable,
+            count > 1 ? arena_printf(&c->a->arena, " (%lld partitions are held back)", (long long)count)
+                      : "");
+}
+
 // ---- in a group
 
 static bool filter_is_blind(const struct consume *c)
@@ -181,6 +205,8 @@ static int consume_generation(struct consume *c, bool *again)
     if (status == ADMIN_OK)
         status = consumer_run(consumer);
     *again = c->member.rebalancing;
+    if (status == ADMIN_OK && !*again)
+        warn_of_open_transactions(consumer);
     if (status == ADMIN_OK && !filter_is_blind(c))
         status = commit(c);
     handle_interrupts(SIG_DFL);
@@ -336,8 +362,8 @@ static int read_options(struct consume *c)
     replace_if_given(args, "record-separator", &c->format.record_separator);
     consumer->not_before = c->range.since_ms > 0 ? c->range.since_ms : 0;
     consumer->exit_eof = args_flag(args, "exit-eof") || c->range.stop_at_end;
-    consumer->committed = args_flag(args, "committed") || args_is(args, "isolation-level", "read_committed");
-    if (consumer->committed && args_is(args, "isolation-level", "read_uncommitted"))
+    consumer->committed = !args_is(args, "isolation-level", "read_uncommitted");
+    if (!consumer->committed && args_flag(args, "committed"))
         return admin_usage(a, "--committed contradicts --isolation-level read_uncommitted");
     return ADMIN_OK;
 }
@@ -356,7 +382,7 @@ static void apply_properties(struct admin *a)
         {"value.deserializer", PLAIN_DESERIALIZERS, NULL, NULL, NULL},
         // A share group decides on these itself.
         {"isolation.level", "read_committed", "committed", NULL, "isolation-level|committed"},
-        {"isolation.level", "read_uncommitted", NULL, NULL, NULL},
+        {"isolation.level", "read_uncommitted", "isolation-level", "read_uncommitted", NULL},
         {"auto.offset.reset", "earliest|smallest|beginning", "from-beginning", NULL, STARTS},
         {"auto.offset.reset", "latest|largest|end", NULL, NULL, NULL},
         {0}};
@@ -390,7 +416,10 @@ static int consume_alone(struct consume *c)
         return status;
     announce(c);
     c->consumer.after_round = warn_of_filter;
-    return consumer_run(&c->consumer);
+    status = consumer_run(&c->consumer);
+    if (status == ADMIN_OK)
+        warn_of_open_transactions(&c->consumer);
+    return status;
 }
 
 static int preview(struct consume *c)
@@ -483,7 +512,7 @@ static const struct args_option consume_options[] = {
     {"record-separator", "TEXT", "printed after each record (default: a line feed)"},
     {"null-text", "TEXT", "printed for a null key, value or header value (default: null)"},
     {"isolation-level", "read_uncommitted|read_committed",
-     "read_committed skips aborted transactions and waits for open ones (default: read_uncommitted)"},
+     "read_committed (default) skips aborted transactions, and reads no further than the first open one"},
     {"committed", NULL, "short for --isolation-level read_committed"},
     {0},
 };

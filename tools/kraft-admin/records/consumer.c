@@ -123,7 +123,9 @@ static int take_records(struct consumer *c, struct source_partition *s,
     }
     if (c->left < before)
         c->last_ms = kclient_now_ms();
-    s->at_end = s->next >= (c->committed ? p->last_stable_offset : p->high_watermark);
+    s->stable = p->last_stable_offset;
+    s->end = p->high_watermark;
+    s->at_end = s->next >= (c->committed ? s->stable : s->end);
     return ADMIN_OK;
 }
 

@@ -26,6 +26,7 @@ struct source_partition {
     int64_t next;               // offset of the next record to deliver
     int64_t stop;               // first offset not to deliver; INT64_MAX: none
     int64_t committed;          // by this member in this generation; -1: nothing yet
+    int64_t stable, end;        // last stable offset and high watermark, as last heard; 0 before that
     leader_epoch epoch;         // by which the log had reached `next`; -1: not known
     bool at_end;                // the last answer ended at the log's end
     bool revised;               // the last answer only corrected `next` or `epoch`

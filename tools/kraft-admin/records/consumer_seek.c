@@ -37,8 +37,8 @@ static void add_sources(struct consumer *c, int32_t only, const struct partition
 }
 
 // Retries while a wanted partition is between leaders. `rows` has the topic's partitions.
-static int ask_offsets(struct consumer *c, int32_t only, int64_t place, struct partition_offset **rows,
-                       int32_t *count)
+static int ask_offsets(struct consumer *c, int32_t only, int64_t place, bool committed,
+                       struct partition_offset **rows, int32_t *count)
 {
     for (int64_t since = 0;; arena_reset(&c->a->arena)) {
         struct kp_metadata_response m;
@@ -48,7 +48,7 @@ static int ask_offsets(struct consumer *c, int32_t only, int64_t place, struct p
         if (rc == 0) {
             bool again = false;
             *count = m.topics[0].partitions_count;
-            rc = offsets_try(c->a, &m.topics[0], place, c->committed, rows);
+            rc = offsets_try(c->a, &m.topics[0], place, committed, rows);
             for (int32_t i = 0; i < *count; i++)
                 again |=
                     (only < 0 || (*rows)[i].partition == only) && kafka_error_is_retriable((*rows)[i].error);
@@ -76,7 +76,7 @@ static int lower_to(struct consumer *c, int32_t only, int64_t place, bool stop)
 {
     struct partition_offset *rows = NULL;
     int32_t count = 0;
-    int rc = ask_offsets(c, only, place, &rows, &count);
+    int rc = ask_offsets(c, only, place, c->committed, &rows, &count);
     int status = rc ? admin_failed(c->a, rc) : check_rows(c, only, rows, count);
     for (struct source_partition *s = c->sources; status == ADMIN_OK && s < c->sources + c->sources_count;
          s++) {
@@ -175,6 +175,18 @@ static int seek_last(struct consumer *c, const struct consumer_range *range)
     return status;
 }
 
+// Each source arrives with its high watermark in `next`. One that an open transaction holds up from its start
+// is never fetched, so both ends are noted here.
+static int stop_at_present_end(struct consumer *c, int32_t only)
+{
+    for (int32_t i = 0; i < c->sources_count; i++)
+        c->sources[i].end = c->sources[i].next;
+    int status = c->committed ? lower_to(c, only, OFFSET_LATEST, false) : ADMIN_OK;
+    for (int32_t i = 0; i < c->sources_count; i++)
+        c->sources[i].stop = c->sources[i].stable = c->sources[i].next;
+    return status;
+}
+
 // The end is listed first and lowered from there, so that a record that arrives meanwhile is not skipped.
 static int seek_topic(struct consumer *c, const struct consumer_range *range)
 {
@@ -182,7 +194,7 @@ static int seek_topic(struct consumer *c, const struct consumer_range *range)
     int32_t count = 0, only = range->partition;
     bool bounded = range->stop_at_end || range->last > 0;
     int64_t first = bounded || range->since_ms >= 0 ? OFFSET_LATEST : range->place;
-    int rc = ask_offsets(c, only, first, &rows, &count);
+    int rc = ask_offsets(c, only, first, c->committed && !bounded, &rows, &count);
     if (rc)
         return admin_failed(c->a, rc);
     int status = range->offset >= 0 && !bounded ? ADMIN_OK : check_rows(c, only, rows, count);
@@ -190,8 +202,8 @@ static int seek_topic(struct consumer *c, const struct consumer_range *range)
     c->topics->partitions = count;
     if (c->sources_count == 0)
         return admin_refused(c->a, "%s has no partition %d", c->topics->name, only);
-    for (int32_t i = 0; bounded && i < c->sources_count; i++)
-        c->sources[i].stop = c->sources[i].next;
+    if (status == ADMIN_OK && bounded)
+        status = stop_at_present_end(c, only);
     if (status == ADMIN_OK && range->until_ms >= 0)
         status = lower_to(c, only, range->until_ms, true);
     if (status != ADMIN_OK)
