@@ -12,9 +12,10 @@
 #   --file F      text whose lines are sent                    (LICENSE of this tree)
 #
 # Safe to run again: what is installed, built, formatted or running already is used as it is.
+# So is a server.properties that you have edited.
 set -eu
 top=$(cd "$(dirname "$0")/.." && pwd)
-data=$top/data port=9092 topic=quickstart file=$top/LICENSE stop= nodes=1
+data=$top/data port=9092 topic=quickstart file=$top/LICENSE stop= nodes=1 asked_port= edited=
 
 say() { printf '%s\n' "$*"; }
 die() {
@@ -22,7 +23,7 @@ die() {
     exit 1
 }
 usage() {
-    sed -n '3,14s/^# \{0,1\}//p' "$0"
+    sed -n '3,15s/^# \{0,1\}//p' "$0"
     exit "$1"
 }
 
@@ -35,7 +36,7 @@ while [ $# -gt 0 ]; do
         [ $# -ge 2 ] || die "$1 needs a value; see --help"
         case $1 in
         --data) mkdir -p "$2" && data=$(cd "$2" && pwd) || die "cannot make the directory $2" ;;
-        --port) port=$2 ;;
+        --port) port=$2 asked_port=$2 ;;
         --topic) topic=$2 ;;
         --file) file=$(realpath -- "$2") ;;
         esac
@@ -50,7 +51,20 @@ case $port in '' | *[!0-9]*) die "--port $port is not a number" ;; esac
 [ -r "$file" ] || die "cannot read $file; give a text with --file"
 
 node_dir() { if [ "$nodes" -eq 1 ]; then echo "$data"; else echo "$data/node-$1"; fi; }
-client_port() { echo $((port + 2 * ($1 - 1))); } # the node's controller takes the next one
+config_of() { echo "$(node_dir "$1")/server.properties"; }
+written_of() { echo "$(node_dir "$1")/.server.properties.written"; } # a copy, which shows whether the file was edited
+is_kept() { [ -n "$edited" ] && [ -f "$(config_of "$1")" ]; } # the files name each other's ports, so all stay if one does
+setting() { # setting ID KEY: its value in that node's file
+    [ ! -f "$(config_of "$1")" ] || sed -n "s/^[[:space:]]*$2[[:space:]]*=[[:space:]]*//p" "$(config_of "$1")" | tr -d '\r' | tail -1
+}
+listener_port() { setting "$1" listeners | tr , '\n' | sed -n "s|^ *$2://.*:\([0-9]*\) *$|\1|p"; } # listener_port ID NAME
+client_port() { if is_kept "$1"; then listener_port "$1" PLAINTEXT; else echo $((port + 2 * ($1 - 1))); fi; }
+controller_port() { if is_kept "$1"; then listener_port "$1" CONTROLLER; else echo $(($(client_port "$1") + 1)); fi; }
+cluster_of() { # cluster_of ID: the cluster id of that node, if it is formatted
+    local dirs
+    dirs=$(setting "$1" log.dirs)
+    sed -n 's/^cluster\.id=//p' "$(node_dir "$1")/logs/meta.properties" ${dirs:+"${dirs%%,*}/meta.properties"} 2>/dev/null | tail -1
+}
 alive() { # does the process run? One that nobody has collected yet does not
     grep -qs '^State:[[:space:]]*[A-WYa-wy]' "/proc/$1/status"
 }
@@ -72,7 +86,7 @@ next_http_port() { # the next free one that is no client or controller port of t
 write_config() { # write_config ID
     local own n voters=
     own=$(client_port "$1")
-    for n in $(seq "$nodes"); do voters+=${voters:+,}$n@127.0.0.1:$(($(client_port "$n") + 1)); done
+    for n in $(seq "$nodes"); do voters+=${voters:+,}$n@127.0.0.1:$(controller_port "$n"); done
     cat <<EOF
 # A combined node, for trying Kraft. docs/reference/configuration.md has every key.
 process.roles=broker,controller
@@ -98,8 +112,11 @@ start_node() { # start_node ID
     [ "$nodes" -eq 1 ] || options=()
     mkdir -p "$dir"
     next_http_port
-    write_config "$1" >"$dir/server.properties"
-    if [ ! -f "$dir/logs/meta.properties" ]; then
+    if ! is_kept "$1"; then
+        write_config "$1" >"$(written_of "$1")"
+        cp "$(written_of "$1")" "$dir/server.properties"
+    fi
+    if [ -z "$(cluster_of "$1")" ]; then
         "$bin/kraft-format" format "${options[@]}" --cluster-id "$cluster_id" --config "$dir/server.properties" >/dev/null
     fi
     setsid "$bin/kraft-server" "$dir/server.properties" >>"$dir/kraft.log" 2>&1 </dev/null &
@@ -191,17 +208,25 @@ say "3. Nodes"
 cluster_id=$("$bin/kraft-format" random-uuid) stopped=()
 for n in $(seq "$nodes"); do # what exists already decides the cluster id and the ports
     dir=$(node_dir "$n")
-    [ ! -f "$dir/logs/meta.properties" ] || cluster_id=$(sed -n 's/^cluster\.id=//p' "$dir/logs/meta.properties")
-    if running "$dir" >/dev/null; then
-        port=$(($(sed -n 's/^listeners=PLAINTEXT:\/\/127\.0\.0\.1:\([0-9]*\),.*/\1/p' "$dir/server.properties") - 2 * (n - 1)))
-    else
-        stopped+=("$n")
+    config=$(config_of "$n") known=$(cluster_of "$n")
+    cluster_id=${known:-$cluster_id}
+    [ ! -f "$config" ] || cmp -s "$config" "$(written_of "$n")" || edited=$config
+    if [ "$edited" = "$config" ] || running "$dir" >/dev/null; then
+        own=$(listener_port "$n" PLAINTEXT)
+        [ -n "$own" ] || die "$config has no listener PLAINTEXT; add one, or start the node yourself with $bin/kraft-server"
+        port=$((own - 2 * (n - 1)))
     fi
+    running "$dir" >/dev/null || stopped+=("$n")
 done
+if [ -n "$edited" ]; then
+    [ "${asked_port:-$(client_port 1)}" = "$(client_port 1)" ] ||
+        die "--port $asked_port contradicts $edited, which is kept; change the ports there, or delete that file"
+    say "   keeping $edited as it is"
+fi
 for n in "${stopped[@]}"; do
-    for p in "$(client_port "$n")" $(($(client_port "$n") + 1)); do
+    for p in $(client_port "$n") $(controller_port "$n"); do
         if in_use "$p"; then
-            die "port $p is in use; choose another one with --port, or end an earlier quickstart with --stop"
+            die "port $p is in use; choose another one $([ -n "$edited" ] && echo "in $(config_of "$n")" || echo 'with --port'), or end an earlier quickstart with --stop"
         fi
     done
 done
@@ -222,7 +247,7 @@ grep -v '^ *$' "$data/received.txt" | head -5 | sed 's/^/   | /'
 say "   ..."
 sed '$a\' "$file" | cmp -s - "$data/received.txt" || die "what came back differs from $file; compare it with $data/received.txt"
 say "   all $lines lines came back equal."
-console=$(sed -n 's/^http\.listener=//p' "$(node_dir 1)/server.properties")
+console=$(setting 1 http.listener)
 cat <<EOF
 
 Kraft runs on $at with its data and logs in $data.

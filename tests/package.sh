@@ -59,6 +59,8 @@ dpkg --remove kraft-server
 [ "$(property kraft MainPID) $(property kraft@second MainPID)" = "0 0" ]
 [ -e /var/lib/kraft/server/meta.properties ]
 rm /etc/kraft/second.properties
-dpkg --purge kraft-server
-[ ! -e /var/lib/kraft ]
+said=$(dpkg --purge kraft-server)
+[[ $said == *'records stay in /var/lib/kraft'* ]]
+[ -e /var/lib/kraft/server/meta.properties ]
+rm -r /var/lib/kraft
 echo "The package works."
