@@ -40,6 +40,7 @@ config_lib = static_library('config', config_keys, files(
     'resolve.c',
     'server_config.c',
     'server_listeners.c',
+    'stated_directory.c',
     'store_config.c',
     'thread_plan.c',
     'tier_config.c',

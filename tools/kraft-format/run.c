@@ -12,6 +12,7 @@
 #include "core/base/path.h"
 #include "core/base/shell_word.h"
 #include "core/config/key.h"
+#include "core/config/stated_directory.h"
 #include "raft/advice.h"
 #include "raft/format.h"
 #include "storage/dir/old_errors.h"
@@ -234,6 +235,12 @@ static int look(struct work *w, struct errmsg *msg)
                : raft_format_check_place(w->fs, c->log_dirs, c->log_dirs_count, c->metadata_log_dir, msg);
 }
 
+// A start script may repeat the format of a node that runs in the default directory already.
+static int check_directory_is_stated(const struct work *w, struct errmsg *msg)
+{
+    return w->metadata->state == META_DIR_FORMATTED ? 0 : stated_directory_check(w->c, msg);
+}
+
 // A static voter among others is checked by them when it starts.
 static int check_new_quorum(struct work *w, struct errmsg *msg)
 {
@@ -363,6 +370,7 @@ static int run(struct work *w, struct errmsg *msg)
     rc = rc ? rc : make_voters(w, msg);
     rc = rc ? rc : format_initial_records(w->o, w->c, &w->arena, &w->records, msg);
     rc = rc ? rc : look(w, msg);
+    rc = rc ? rc : check_directory_is_stated(w, msg);
     rc = rc ? rc : check_new_quorum(w, msg);
     if (rc) {
         return rc;

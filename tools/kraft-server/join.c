@@ -9,6 +9,7 @@
 
 #include "core/base/mem.h"
 #include "core/base/shell_word.h"
+#include "core/config/stated_directory.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/gen/describe_replicas_request.h"
@@ -79,7 +80,8 @@ static void make_parents(const char *directory)
 int join_cluster(const struct server_config *config, struct meta_dirs *dirs, struct errmsg *msg)
 {
     struct kclient_security security;
-    if (kclient_security_of_node(&security, config, NULL, msg) != 0)
+    if (stated_directory_check(config, msg) != 0 ||
+        kclient_security_of_node(&security, config, NULL, msg) != 0)
         return ERR_INVALID;
     const struct kclient_options options = {
         .client_id = "kraft-join", .timeout_ms = JOIN_TIMEOUT_MS, .security = &security};

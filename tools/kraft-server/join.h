@@ -9,7 +9,8 @@
 // Whether the node is only a broker and all its directories are empty or missing.
 bool join_applies(const struct server_config *config, const struct meta_dirs *dirs);
 // Sets dirs->cluster_id, for meta_dirs_complete. Fails if no configured controller is active, or if the
-// cluster knows this node id: then an empty directory may be a disk that is not mounted.
+// cluster knows this node id: then an empty directory may be a disk that is not mounted. Also fails if the
+// configuration names no directory.
 int join_cluster(const struct server_config *config, struct meta_dirs *dirs, struct errmsg *msg);
 
 #endif

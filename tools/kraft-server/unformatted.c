@@ -3,6 +3,7 @@
 #include "tools/kraft-server/unformatted.h"
 
 #include "core/base/shell_word.h"
+#include "core/config/stated_directory.h"
 #include "raft/advice.h"
 #include "raft/format.h"
 
@@ -16,6 +17,8 @@ int unformatted_explain(const struct server_config *c, const struct meta_dirs *d
     if (raft_format_has_log(vfs_posix(), dir))
         return err_set(msg, ERR_NOTFOUND, ADVICE_IDENTIFY "%s", dir, id,
                        used ? "" : ". This node's log and 'kraft-admin cluster' show the id");
+    if (!used && stated_directory_check(c, msg) != 0)
+        return ERR_NOTFOUND;
     if (!c->is_controller)
         return err_set(msg, ERR_NOTFOUND,
                        "%s is not formatted: mount its disk, or run " FORMAT " --ignore-formatted", dir, id);
