@@ -6,6 +6,7 @@ import resource
 import ssl
 import subprocess
 import time
+from pathlib import Path
 
 import certificates
 import hosts
@@ -69,10 +70,17 @@ def site_on(cluster, *brokers, extra=None):
     return sites.Site(nodes)
 
 
+def produce_plainly(site, topic, *options, lines):
+    """The batches have no producer id, which a restore would change."""
+    plain = Path(site.nodes[0].root, 'plain.properties')
+    plain.write_text('enable.idempotence=false\n')
+    site.admin('produce', topic, *options, '-F', plain, input=lines)
+
+
 def large(site, topic, megabytes, configs=None, partitions=1):
     site.create_topic(topic, [[1]] * partitions, configs)
     for index in range(partitions):
-        site.admin('produce', topic, '-p', str(index), input=''.join(f'{i:0500000}\n' for i in range(2 * megabytes // partitions)))
+        produce_plainly(site, topic, '-p', str(index), lines=''.join(f'{i:0500000}\n' for i in range(2 * megabytes // partitions)))
 
 
 def results(rows):
@@ -199,7 +207,7 @@ def test_a_disk_that_fills_meanwhile_stops_the_restore_and_what_it_has_counts_as
     backup = Backup(source, *in_bucket(s3, tmp_path))
     large(source, 'meanwhile', 14)
     backup.create('meanwhile')
-    source.admin('produce', 'meanwhile', input=('v' * 500_000 + '\n') * 12)
+    produce_plainly(source, 'meanwhile', lines=('v' * 500_000 + '\n') * 12)
     backup.create('meanwhile')
     small = disk(64)
     backup.site = site = site_on(cluster, [small])
