@@ -52,6 +52,19 @@ def test_explain_names_the_deciding_rule(node):
     assert explain('b', 'other') == (True, 'DefaultAllow', [])
 
 
+@pytest.mark.parametrize('operation', ['write', 'describe'])
+def test_produce_needs_only_the_right_to_write_and_names_the_topic_without_it(cluster, operation):
+    node = cluster.single(extra={**guarded.AUTHORIZER, 'super.users': 'User:ANONYMOUS'})
+    kraft.admin(node.address, 'topics', 'create', '--topic', 't')
+    change(node, f'add --principal User:ANONYMOUS --operation {operation} --topic t', 1)
+    change(node, 'add --principal User:ANONYMOUS --operation cluster-action --cluster', 2)  # the node's own requests
+    node.stop()
+    node.extra['super.users'] = 'User:root'
+    node.write_config()
+    done = kraft.admin(node.start().address, 'produce', 't', input='one\n', check=False)
+    assert (done.returncode, 'produce: t: TOPIC_AUTHORIZATION_FAILED' in done.stderr) == ((0, False) if operation == 'write' else (1, True)), done.stderr
+
+
 def test_a_denial_reaches_an_open_fetch_session_and_survives_a_restart(node):
     kraft.admin(node.address, 'topics', 'create', '--topic', 't')
     kraft.admin(node.address, 'produce', '--topic', 't', input='one\n')
