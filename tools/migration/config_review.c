@@ -53,6 +53,7 @@ static const struct finding_kind synced_writes = {
     "Acknowledged records then survive a power cut, but each write waits for the disks, and small batches "
     "get less throughput. To go on without that, put log.flush.interval.ms=60000 into every broker's file. "
     "See docs/prepare/syncing.md."};
+static const struct finding_kind safer_default = {FINDING_NOTE, "safer-default", NULL};
 static const struct finding_kind topic_value = {FINDING_WARNING, "topic-config",
                                                 "Correct it, or Kraft may not apply it as Kafka did."};
 
@@ -210,7 +211,8 @@ void config_review_default(struct slice name, struct slice value, const char *no
     int64_t theirs, ours;
     if (!key || !key->value || strstr(key->name, ".threads")) // Kraft sizes its pools by the cores
         return;
-    if (strcmp(key->name, "log.flush.interval.messages") == 0) // depends on other keys: config_review_syncs
+    if (strcmp(key->name, "log.flush.interval.messages") ==
+        0) // depends on other keys: config_review_safer_defaults
         return;
     if ((key->flags & CONFIG_OBEYED) && config_read_long(value, &theirs) &&
         config_read_long(slice_str(key->value), &ours) && theirs != ours)
@@ -218,7 +220,25 @@ void config_review_default(struct slice name, struct slice value, const char *no
                      (long long)theirs, (long long)ours);
 }
 
-void config_review_syncs(const struct config_values *values, const char *node, struct findings *f)
+// Each applies while nobody has set `key`, or one of the broker keys that stand in for it.
+static const struct {
+    enum config_kind kind;
+    const char *key, *change, *as_kafka;
+} safer_defaults[] = {
+    {CONFIG_KIND_BROKER, "offsets.retention.minutes", "Group offsets stay as long as their records",
+     "offsets.retention.minutes=10080"},
+    {CONFIG_KIND_TOPIC, "retention.ms",
+     "Records stay for seven days after they were written, whatever their timestamps",
+     "log.retention.hours=168"},
+    {CONFIG_KIND_BROKER, "group.share.delivery.count.limit", "Share groups discard no job that keeps failing",
+     "group.share.delivery.count.limit=5"},
+    {CONFIG_KIND_GROUP, "share.isolation.level", "Share groups read only committed records",
+     "share.isolation.level=read_uncommitted on the group"},
+    {CONFIG_KIND_GROUP, "share.auto.offset.reset", "Share groups read a new topic from its beginning",
+     "share.auto.offset.reset=latest on the group"},
+};
+
+void config_review_safer_defaults(const struct config_values *values, const char *node, struct findings *f)
 {
     const struct config_key *key = config_find(CONFIG_KIND_TOPIC, SLICE_LIT("flush.messages"));
     struct config_answer count;
@@ -226,6 +246,11 @@ void config_review_syncs(const struct config_values *values, const char *node, s
     if (count.source == CONFIG_SOURCE_DEFAULT && slice_equal_str(count.value, "1"))
         findings_add(f, &synced_writes, node,
                      "Unlike Kafka, Kraft syncs every write to disk if no flush key is set");
+    for (size_t i = 0; i < sizeof safer_defaults / sizeof *safer_defaults; i++)
+        if (!config_is_set(&(struct config_chain){.file = values}, safer_defaults[i].kind,
+                           safer_defaults[i].key))
+            findings_add(f, &safer_default, node, "%s. Kafka's default is %s", safer_defaults[i].change,
+                         safer_defaults[i].as_kafka);
 }
 
 void config_review_topic(struct slice name, struct slice value, const char *topic, struct findings *f)

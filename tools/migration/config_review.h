@@ -19,7 +19,7 @@ struct server_config *config_review_node(const struct config_values *values, con
 void config_review_default(struct slice name, struct slice value, const char *node, struct findings *f);
 
 // For a broker, with all keys that are set for it: whether its topics will begin to sync.
-void config_review_syncs(const struct config_values *values, const char *node, struct findings *f);
+void config_review_safer_defaults(const struct config_values *values, const char *node, struct findings *f);
 
 // For a key that is set on a topic.
 void config_review_topic(struct slice name, struct slice value, const char *topic, struct findings *f);

@@ -160,6 +160,16 @@ def test_only_brokers_without_a_flush_key_are_told_that_they_will_sync(imitate, 
     assert 'log.flush.interval.ms=60000' in str(report)
 
 
+def test_each_safer_default_is_listed_until_the_brokers_set_its_key(imitate):
+    cluster = imitate([4], [1])
+    lines = ['offsets.retention.minutes=10080', 'log.retention.hours=168', 'group.share.delivery.count.limit=5']
+    assert all(line in str(cluster.report()) for line in lines)
+    cluster.settings[4] = dict(line.split('=') for line in lines)
+    report = str(cluster.report())
+    assert not any(line in report for line in lines)
+    assert 'share.isolation.level=read_uncommitted' in report
+
+
 def test_share_groups_move_if_their_state_is_in_kafkas_own_topic(imitate):
     cluster = imitate([1], [1])
     cluster.features['share.version'] = 2

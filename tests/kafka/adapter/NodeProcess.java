@@ -89,6 +89,7 @@ public final class NodeProcess {
         // Kafka's defaults, which the tests expect
         adapted.putIfAbsent("log.flush.interval.messages", Long.toString(Long.MAX_VALUE));
         adapted.putIfAbsent("offsets.retention.minutes", "10080");
+        adapted.putIfAbsent("group.share.delivery.count.limit", "5");
         adaptFile.accept(adapted);
         Properties file = new Properties();
         file.putAll(adapted);

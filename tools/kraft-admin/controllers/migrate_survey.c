@@ -214,7 +214,7 @@ static void review_node_config(struct survey *s, struct migrate_node *n, const c
             config_values_set(&values, e->name, SLICE_LIT("hidden"), CONFIG_FROM_FILE, 0);
     }
     if (n->broker && !n->kraft)
-        config_review_syncs(&values, subject, s->f);
+        config_review_safer_defaults(&values, subject, s->f);
     s->c->zookeeper |= config_review_uses_zookeeper(&values);
     server_config_free(config_review_node(&values, subject, s->f));
     config_values_fini(&values);
