@@ -416,7 +416,9 @@ PROBLEM(SHARE_RECORD_STUCK, "share_record_stuck", WARNING, "shares",
     "a job keeps failing, and holds back its share group in 1 partition",
     "jobs keep failing, and hold back their share groups in {count} partitions",
     "repair the workers, so that they accept or reject the job. To pass the job and keep it as a dead letter, "
-    "run kraft-admin groups alter GROUP --config errors.deadletterqueue.topic.name=NAME. To discard it, set "
+    "run kraft-admin topics create dlq.NAME --config errors.deadletterqueue.group.enable=true, and then "
+    "kraft-admin groups alter GROUP --config errors.deadletterqueue.topic.name=dlq.NAME --config "
+    "errors.deadletterqueue.copy.record.enable=true. To discard it, set "
     "share.delivery.count.limit=10 in the same way. Either setting also passes every other job that fails "
     "that often. 'kraft-admin groups list --type share --lag' shows how many jobs wait")
 PROBLEM(STORE_ERRORS, "store_errors", WARNING, "tiers",

@@ -5,6 +5,7 @@
 #include "core/base/hash.h"
 #include "core/group/share/share_assignor.h"
 #include "core/group/share/share_group.h"
+#include "core/metadata/mirror/mirrors.h"
 
 static int compare_topics(const void *a, const void *b)
 {
@@ -102,6 +103,13 @@ static bool knows_topic(const struct share_group *c, struct uuid topic)
            share_group_has_topic(&c->deleting, topic) || share_group_has_topic(&c->appeared, topic);
 }
 
+// A mirror or a restore fills it with jobs that the group has mostly finished elsewhere.
+static bool is_copy(const struct image *image, const struct image_topic *t)
+{
+    struct mirrored_topic copy;
+    return mirrored_topic_of(image, topic_id(t), &copy);
+}
+
 // A topic may be created and filled before the next heartbeat. To start at its end would skip records that
 // were written for members who were waiting for them. The image does not tell a topic's age, but the stored
 // hash was taken when a subscription last changed, or later. So if the same subscriptions now give another
@@ -115,7 +123,7 @@ void share_group_note_new_topics(struct share_group *c)
         return;
     int32_t count = 0;
     for (int32_t i = 0; i < topics.count; i++)
-        if (!knows_topic(c, topic_id(topics.items[i])))
+        if (!knows_topic(c, topic_id(topics.items[i])) && !is_copy(c->group->shard->image, topics.items[i]))
             topics.items[count++] = topics.items[i];
     if (count == 0)
         return;

@@ -99,6 +99,14 @@ static bool keeps_reader(const struct share_partition *sp)
            (!budget || budget_has_room(budget, budget->limit / 2));
 }
 
+// Without a delivery limit, a few jobs that each take long to fail are always due again, and would keep a
+// worker from ever reaching a later one. So they take turns with the records that were never delivered.
+static log_offset first_to_offer(const struct share_partition *sp)
+{
+    bool has_new = window_next(&sp->window, sp->window.end, &sp->rules) < sp->readable_end;
+    return has_new && sp->rules.delivery_limit == 0 && sp->last_delivery_count > 2 ? sp->window.end : 0;
+}
+
 static void acquire(struct share_partition *sp, struct share_visit *v, struct wake_list *wl)
 {
     struct piece piece = {0};
@@ -106,7 +114,8 @@ static void acquire(struct share_partition *sp, struct share_visit *v, struct wa
     v->claim.rules = &sp->rules;
     if (sp->reader && !share_reader_is_trusted(sp->reader, v->wall))
         share_partition__close_reader(sp);
-    for (log_offset next = 0; next != WINDOW_NO_OFFSET; next = take_batch(sp, v, next, &piece)) {
+    for (log_offset next = first_to_offer(sp); next != WINDOW_NO_OFFSET;
+         next = take_batch(sp, v, next, &piece)) {
         next = window_next(&sp->window, next, &sp->rules);
         if (next >= sp->readable_end)
             break;
@@ -118,6 +127,8 @@ static void acquire(struct share_partition *sp, struct share_visit *v, struct wa
     }
     send_piece(sp, v, &piece);
     window_claim_end(&sp->window, &v->claim);
+    if (v->claim.ranges_count > 0)
+        sp->last_delivery_count = v->claim.ranges[v->claim.ranges_count - 1].count;
     traffic_add(sp->partition, TRAFFIC_BYTES_OUT, v->bytes);
     partition_usage_count_read(sp->partition, v->bytes);
     if (!keeps_reader(sp))

@@ -28,8 +28,9 @@
 #include "core/server/share/share_partition_priv.h"
 #include "core/server/share/trim_hold.h"
 
-#define LINGER_US 30000000    // a share partition without sessions is unloaded after this long
-#define LETTER_RANGES_MAX 256 // of one attempt
+#define LINGER_US 30000000        // a share partition without sessions is unloaded after this long
+#define STUCK_LINGER_US 900000000 // health must still name a job that has crashed its worker
+#define LETTER_RANGES_MAX 256     // of one attempt
 #define WARNING_PERIOD_US 10000000
 
 struct share_letters {
@@ -183,7 +184,7 @@ static void choose_start(struct share_partition *sp, const struct share_settings
     } else if (!sp->knows_end) {
         sp->retry_at = now_of(sp) + SHARE_RETRY_US;
     } else if (settings->offset_reset != SHARE_RESET_BY_DURATION) {
-        share_partition__start_at(sp, sp->high_watermark);
+        share_partition__start_at(sp, sp->readable_end); // not in the middle of an open transaction
     } else {
         time_ms wall = node_wall(sp->leader->broker->node);
         share_partition__search(sp,
@@ -254,6 +255,12 @@ static bool is_unused(const struct share_partition *sp)
            window_is_settled(&sp->window) && !window_next_letters(&sp->window, 0);
 }
 
+static mono_us unload_time(const struct share_partition *sp)
+{
+    bool is_idle = sp->used_at + LINGER_US <= now_of(sp);
+    return sp->used_at + (is_idle && window_summarize(&sp->window).stuck ? STUCK_LINGER_US : LINGER_US);
+}
+
 static void end_waits(struct share_partition *sp, struct wake_list *wl)
 {
     mono_us now = now_of(sp);
@@ -265,7 +272,7 @@ static void end_waits(struct share_partition *sp, struct wake_list *wl)
     }
     if (sp->used_at + SHARE_READER_KEEP_US <= now)
         share_partition__close_reader(sp);
-    if (sp->used_at + LINGER_US <= now && is_unused(sp))
+    if (unload_time(sp) <= now && is_unused(sp))
         share_partition__retire(sp, KE_NONE, NULL, wl);
 }
 
@@ -285,7 +292,7 @@ static void set_timer(struct share_partition *sp, mono_us window_deadline)
     if (sp->reader)
         due = earlier(due, sp->used_at + SHARE_READER_KEEP_US);
     if (is_unused(sp))
-        due = earlier(due, sp->used_at + LINGER_US);
+        due = earlier(due, unload_time(sp));
     if (due >= sp->timer_due)
         return;
     sp->timer_due = due;

@@ -41,10 +41,11 @@ struct share_partition {
     enum share_phase phase;
     log_offset search_from; // STARTING: a search by time has got this far
     struct window window;
-    struct progress_gauge read; // of its finished offsets
-    struct window_rules rules;  // as of the last visit
-    bool committed;             // read_committed
-    mono_us used_at;            // of the last visit
+    struct progress_gauge read;  // of its finished offsets
+    struct window_rules rules;   // as of the last visit
+    bool committed;              // read_committed
+    int16_t last_delivery_count; // of the records that were acquired last
+    mono_us used_at;             // of the last visit
 
     leader_epoch epoch;   // -1 before READING
     log_offset log_start; // these three as of the last look

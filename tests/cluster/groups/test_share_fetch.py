@@ -4,15 +4,18 @@ import concurrent.futures
 import json
 import random
 import threading
+import time
 
 import pytest
 
+import consumers
 import group_wire
 import guarded
 import kraft
 import replicated
 import sasl
 import share_wire
+import txn_wire
 import wire
 from share_wire import ACCEPT, RELEASE, ShareSession
 
@@ -154,3 +157,35 @@ def test_the_user_with_the_most_share_sessions_gives_way(cluster, limit, partiti
                 break
         assert guest.error == SESSION_LIMIT_REACHED
         assert worker.acquire() == {partition: [(0, 0, 1)]}
+
+
+def test_jobs_that_are_always_due_again_take_turns_with_new_ones(cluster):
+    node = cluster.single(extra=SETTINGS)
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('jobs', [[node.id]])
+    brokers.produce('jobs', wire.batch([b'poison', b'poison']))
+    [partition] = join_at_earliest([node], 'jobs')
+    with ShareSession(node.port, 'workers', [partition], 'member') as session:
+        counts = {}
+        while len(counts) < 2 or min(counts.values()) < 4:
+            for first, last, count in session.acquire()[partition]:
+                counts.update(dict.fromkeys(range(first, last + 1), count))
+                session.acknowledge({partition: [(first, last, RELEASE)]})
+        brokers.produce('jobs', wire.batch())
+        time.sleep(2)  # longer than both delays
+        assert 2 in [session.acquire()[partition][0][0] for _ in range(2)]
+
+
+def test_a_new_group_starts_before_an_open_transaction(cluster):
+    node = cluster.single(extra={**SETTINGS, 'transaction.state.log.num.partitions': 1})
+    replicated.Brokers([node]).create_topic('jobs', [[node.id]])
+    producer = txn_wire.Producer([node], 'sender')
+    producer.send('jobs', 'first')
+    [partition] = share_wire.join([node], 'workers', 'member', ['jobs'])
+    with ShareSession(node.port, 'workers', [partition], 'member') as session:
+        def has_started():
+            session.fetch()
+            return any(offset is not None and offset >= 0 for offset in consumers.committed(node.address, 'workers'))
+        kraft.wait_for('the start offset', has_started)
+        producer.end()
+        assert session.acquire()[partition][0][0] == 0

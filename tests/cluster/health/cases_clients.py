@@ -114,7 +114,8 @@ def job_that_always_fails(cluster, operator, stack):
     assert 'jobs-0 at offset 1 (group workers, 11 deliveries)' in operator.sees(node)
     operator.follows()
     kraft.admin(node.address, *DEAD_LETTER_TOPIC)
-    kraft.admin(node.address, 'groups', 'alter', 'workers', '--config', 'errors.deadletterqueue.topic.name=dlq.jobs')
+    kraft.admin(node.address, 'groups', 'alter', 'workers', '--config', 'errors.deadletterqueue.topic.name=dlq.jobs',
+                '--config', 'errors.deadletterqueue.copy.record.enable=true')
     fail(12)
     monitoring.until('the start offset', lambda: consumers.committed(node.address, 'workers') == [2])
     assert len(kraft.admin(node.address, 'consume', 'dlq.jobs', '--from-beginning', '-e').stdout.splitlines()) == 1
