@@ -382,7 +382,8 @@ static void apply_properties(struct admin *a)
         {"value.deserializer", PLAIN_DESERIALIZERS, NULL, NULL, NULL},
         // A share group decides on these itself.
         {"isolation.level", "read_committed", "committed", NULL, "isolation-level|committed"},
-        {"isolation.level", "read_uncommitted", "isolation-level", "read_uncommitted", NULL},
+        {"isolation.level", "read_uncommitted", "isolation-level", "read_uncommitted",
+         "isolation-level|committed"},
         {"auto.offset.reset", "earliest|smallest|beginning", "from-beginning", NULL, STARTS},
         {"auto.offset.reset", "latest|largest|end", NULL, NULL, NULL},
         {0}};
