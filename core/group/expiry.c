@@ -116,6 +116,8 @@ static void expire_offsets(struct check c, struct group *g)
         return;
     log_info(g->shard->log, "group", "offsets expired", "group=%s partitions=%d offsets=%s",
              AUDIT_TEXT(g->id), loss.count, loss.named);
+    if (loss.former.change.kind == CHANGE_OUTLIVED) // it must not push a mistake out of the history
+        loss.former.change.short_lived = true;
     former_offsets_report(g->shard, NULL, g->id, &loss.former);
 }
 

@@ -18,7 +18,7 @@ struct server_config *config_review_node(const struct config_values *values, con
 // For a key that the node does not set, with the default that it has there.
 void config_review_default(struct slice name, struct slice value, const char *node, struct findings *f);
 
-// For a broker, with all keys that are set for it: whether its topics will begin to sync.
+// For a broker, with all keys that are set for it: the defaults in which Kraft is safer than Kafka.
 void config_review_safer_defaults(const struct config_values *values, const char *node, struct findings *f);
 
 // For a key that is set on a topic.

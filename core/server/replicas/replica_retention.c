@@ -76,10 +76,19 @@ int64_t replica_retention_distrust_ms(struct replica_manager *m)
     return own.wall - trusted;
 }
 
-// A failure leaves an older time, with which retention is only late after the next start.
+// A restart forgets a jump, and would then delete beyond an undo. So the time from before the jump stays
+// stored until retention has had an hour to act on it. A failure leaves an older time, with which retention
+// is only late.
 static void store_time(struct replica_manager *m, bool durable)
 {
-    time_ms now = node_wall(m->env->node), trusted = now - replica_retention_distrust_ms(m);
+    struct replica_retention *r = m->retention;
+    mutex_lock(&r->lock);
+    struct clock_reading own = reading_of(m, node_wall(m->env->node));
+    time_ms trusted = retention_clock_trusted(&r->clock, own, r->wait_ms);
+    struct clock_jump jump = retention_clock_jump(&r->clock, own.steady_ms);
+    mutex_unlock(&r->lock);
+    if (jump.to > 0 && trusted - jump.to - RETENTION_JUMP_MS_MIN < r->wait_ms && jump.unjumped < trusted)
+        trusted = jump.unjumped;
     for (unsigned i = 0; i < m->dirs_count; i++)
         if (replica_manager_dir_is_online(m, i))
             (void)clock_file_write(m->env->vfs, log_dir_path(m->dirs[i].dir), trusted, durable);

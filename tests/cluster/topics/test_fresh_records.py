@@ -109,6 +109,19 @@ def test_old_timestamps_count_only_under_a_retention_that_was_set_and_can_be_und
         assert kraft.admin(node.address, 'consume', topic, '--from-beginning', '--max-messages', '1').stdout == 'v\n'
 
 
+def test_a_trim_of_old_timestamps_can_be_undone(cluster):
+    node, brokers = lone_node(cluster, {'log.segment.delete.delay.ms': 0})
+    brokers.create_topic('imported', [[1]], {'internal.segment.bytes': 1024})
+    for _ in range(3):
+        brokers.produce('imported', wire.batch([b'v' * 900]))
+    kraft.admin(node.address, 'topics', 'trim', 'imported', '--all-partitions', '--before', '1d', '--yes')
+    kraft.wait_for('kept segments', lambda: list(pathlib.Path(node.data).glob('imported-0.*-delete/removed-*')))
+    time.sleep(2)  # for a review of the kept segments, which must leave no trace
+    kraft.admin(node.address, 'undo', entry(node, 'imported was trimmed'), '--as', 'back', '--yes')
+    assert log_start(node, 'back') == 0
+    assert kraft.admin(node.address, 'consume', 'back', '--from-beginning', '--exit-eof').stdout.count('\n') == 3
+
+
 def test_a_copy_is_as_old_as_its_original(cluster):
     brokers = replicated.start(cluster, 2, extra=OFTEN)
     brokers.create_topic('t', [[11, 12]])

@@ -12,6 +12,7 @@
 #include "storage/undo/kept_segments.h"
 
 #define LIMIT_BYTES_MIN (1 << 20)
+#define DEFAULT_RETENTION_MS (7LL * 86400000)
 
 static struct vfs_stat stat_of(struct vfs *fs, const struct segment_file *s)
 {
@@ -77,8 +78,10 @@ static size_t count_expired(const struct review *r, const struct segment_files *
     for (size_t i = 0; i < files->count; i++) {
         struct vfs_stat st = stat_of(fs, &files->items[i]);
         total -= st.size < total ? st.size : total;
-        bool is_old =
-            now > 0 && st.mtime > 0 && now - kept_segment_time(fs, &files->items[i], st.mtime) > limit.ms;
+        // An event does not say whether its former retention was the default, which spares old timestamps.
+        bool is_spared = limit.ms == DEFAULT_RETENTION_MS && now - st.mtime <= limit.ms;
+        bool is_old = now > 0 && st.mtime > 0 && !is_spared &&
+                      now - kept_segment_time(fs, &files->items[i], st.mtime) > limit.ms;
         if (total < (uint64_t)limit.bytes && !is_old)
             return i;
     }

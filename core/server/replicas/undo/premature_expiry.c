@@ -46,13 +46,19 @@ static log_offset limit_in(const struct removals *all, const struct partition *p
     const struct image_topic *t = all->image != NULL ? image_topic(all->image, p->topic_id) : NULL;
     if (t == NULL || !removal_is_possible(all->image, t) || removals_in_force(all) != NULL)
         return INT64_MAX;
-    const struct event *e = removals_to_join(all, EVENT_BY_RETENTION, now, undo_ms);
-    if (e == NULL)
-        return 0;
-    struct removed_ranges ranges = removal_of_partition(all->image, e->id, p->index).ranges;
-    bool is_ending =
-        removed_ranges_are_open(&ranges) && replica_removed_range_end(p->env, e->id, p->index) >= 0;
-    return is_ending ? 0 : removed_ranges_end(&ranges);
+    const struct event *joined = removals_to_join(all, EVENT_BY_RETENTION, now, undo_ms);
+    log_offset limit = 0;
+    for (const struct event *e = all->events; e < all->events + all->count; e++) {
+        if (!slice_equal(e->by, EVENT_BY_RETENTION) || !removal_is_of_present_round(all->image, e))
+            continue;
+        struct removed_ranges ranges = removal_of_partition(all->image, e->id, p->index).ranges;
+        // An open range must not take more once its entry is about to expire.
+        if (removed_ranges_are_open(&ranges) &&
+            (e != joined || replica_removed_range_end(p->env, e->id, p->index) >= 0))
+            continue;
+        limit = removed_ranges_end(&ranges) > limit ? removed_ranges_end(&ranges) : limit;
+    }
+    return limit;
 }
 
 log_offset premature_expiry_limit_locked(const struct partition *p, time_ms now)
