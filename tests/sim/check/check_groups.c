@@ -100,7 +100,8 @@ static void note_durable(void *state, const struct sim_note *n)
         return;
     const struct offset_commit *got =
         n->offset > 0 && (size_t)n->offset <= c->count ? &c->list[n->offset - 1] : NULL;
-    if (n->offset != -1 && (!got || got->partition != n->partition || got->refused))
+    // The coordinator's own 0 in a new partition stands for no commit, so it too must replace none.
+    if (n->offset != -1 && n->offset != 0 && (!got || got->partition != n->partition || got->refused))
         sim_fail(c->sim, DURABLE, "partition %d has offset %lld, which was refused or never committed",
                  n->partition, (long long)n->offset);
     check_fetched(c, n, got);

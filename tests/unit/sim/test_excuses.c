@@ -6,12 +6,12 @@
 // Rows of the page for which no checker makes an exception: no plan goes there, or it is checked in full.
 static const char *const without_excuse[] = {
     "Data in `/tmp`",
-    "Records that are produced with old timestamps",
+    "Records with old timestamps",
     "Syncing is turned off, all replicas lose", // its cause is that of replicas-unsynced
     "A slow broker is [demoted]",               // no plan loses the disks of both other replicas
     "A [clock is ahead]",
     "An idempotent producer retries",
-    "A transactional producer uses version 1", // checked in full
+    "A broker runs Kafka, or Kraft 0.7 or older, and a transactional",
     "Short-lived groups or transactional ids",
     "With four or more voters",
     "A controller or one of the partition's brokers runs",
