@@ -162,21 +162,22 @@ enum read_tells {
 
 // A fetch holds one for each of its partitions, so the small fields stand together and leave no padding.
 struct partition_read {
-    int16_t error;        // enum kafka_error
-    bool cold;            // an index is missing, or the bytes are not verified: read ahead and ask again
-    bool from_store;      // it is `range` of a downloaded chunk that is cold
-    bool remains;         // it is `range` of a damaged part of the log that is cold
-    bool downloading;     // the object store has the records, and a watch fires once they are here. With
-                          // `throttled_ms`, ask again after that time. An `error` of the store may pass
-    bool charged;         // `range` was charged to `throttle`
-    uint8_t throttle;     // enum throttle_kind
-    bool older_segment;   // `range` ends with its segment, and there is more after it
-    bool holds_acks;      // an acks=1 write waits until the followers have `range`
-    bool at_end;          // there is no batch between the offset and `bound`
-    uint8_t tells;        // enum read_tells
-    int32_t throttled_ms; // the records are delayed for this long; 0 not
-    leader_epoch epoch;   // our leader epoch
-    broker_id leader;     // leader that we know of
+    int16_t error;          // enum kafka_error
+    bool cold : 1;          // an index is missing, or the bytes are not verified: read ahead and ask again
+    bool from_store : 1;    // it is `range` of a downloaded chunk that is cold
+    bool remains : 1;       // it is `range` of a damaged part of the log that is cold
+    bool downloading : 1;   // the object store has the records, and a watch fires once they are here. With
+                            // `throttled_ms`, ask again after that time. An `error` of the store may pass
+    bool charged : 1;       // `range` was charged to `throttle`
+    bool older_segment : 1; // `range` ends with its segment, and there is more after it
+    bool holds_acks : 1;    // an acks=1 write waits until the followers have `range`
+    bool at_end : 1;        // there is no batch between the offset and `bound`
+    uint8_t tells;          // enum read_tells
+    uint8_t throttle;       // enum throttle_kind
+    int32_t segment_age_s;  // for a follower; see plog_age_to_tell
+    int32_t throttled_ms;   // the records are delayed for this long; 0 not
+    leader_epoch epoch;     // our leader epoch
+    broker_id leader;       // leader that we know of
     leader_epoch diverging_epoch; // -1 none
     unsigned aborted_count;       // of `aborted`
     log_offset diverging_end;     // end offset of `diverging_epoch`
@@ -194,7 +195,6 @@ struct partition_read {
         log_offset below, purge_below, clean_offset;
     } reach;                      // at that moment, as in struct log_reach
     log_offset epoch_limit;       // for a replica that reads below it; else 0
-    int64_t segment_age_ms;       // for a follower; see plog_age_to_tell
     int64_t delete_retention_ms;  // of the topic, with `purge`
     struct plog_aborted *aborted; // mem_alloc, NULL none
 };

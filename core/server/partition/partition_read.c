@@ -430,7 +430,7 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
     }
     if (follower && out->range.len > 0) {
         partition_state_sent(&p->state, args->replica, out->range.len);
-        out->segment_age_ms = plog_age_to_tell(p->log, out->range.next_offset - 1, now);
+        out->segment_age_s = (int32_t)(plog_age_to_tell(p->log, out->range.next_offset - 1, now) / 1000);
     }
     if (!reader_is_replica(args->reader) && out->error == KE_NONE) {
         tell_end(p, out);

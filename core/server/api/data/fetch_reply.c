@@ -157,8 +157,8 @@ static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a,
     if (r->epoch_limit > 0 && op->reader == READER_FOLLOWER && rq->version >= TAGS_FROM) {
         kp_tag_add_epoch_limit(&a->unknown_tags, r->epoch_limit, &rq->arena);
     }
-    if (r->segment_age_ms > 0 && rq->version >= TAGS_FROM) {
-        kp_tag_add_segment_age(&a->unknown_tags, r->segment_age_ms, &rq->arena);
+    if (r->segment_age_s > 0 && rq->version >= TAGS_FROM) {
+        kp_tag_add_segment_age(&a->unknown_tags, r->segment_age_s * 1000LL, &rq->arena);
     }
     if (r->tells != READ_TELLS_NOTHING && rq->version >= TAGS_FROM) {
         tell_purge(op, r, a);
