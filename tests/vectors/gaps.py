@@ -23,7 +23,8 @@ SOURCE_ERRORS = (schema.SchemaError, config_keys.TableError)
 
 KEY_KINDS = {'client-metrics': 'client_metrics', 'user-client-quota': 'quota_client', 'ip-quota': 'quota_ip'}
 # Kafka has these too, but not in the table of its broker: its authorizer reads the first two, and the others can only be set at run time.
-SAFER_DEFAULTS = {'log.flush.interval.messages': '1', 'flush.messages': '1'}  # Kraft's, where it leaves Kafka's on purpose
+# Kraft's, where it leaves Kafka's on purpose.
+SAFER_DEFAULTS = {'log.flush.interval.messages': '1', 'flush.messages': '1', 'share.isolation.level': 'read_committed'}
 KEYS_OF_NO_TABLE = ('allow.everyone.if.no.acl.found', 'super.users', 'follower.replication.throttled.rate', 'leader.replication.throttled.rate',
                     'replica.alter.log.dirs.io.max.bytes.per.second')
 ZERO_UUID = 'A' * 22

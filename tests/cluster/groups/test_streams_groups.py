@@ -55,7 +55,7 @@ def test_an_application_from_its_first_heartbeat_to_its_deletion(cluster):
 
     assert 'removed member thread' in kraft.admin(node.address, 'groups', 'remove-members', 'app', '--all').stdout
     kraft.admin(node.address, 'groups', 'reset-offsets', 'app', '--topic', 'lines', '--to-earliest')
-    assert consumers.committed(node.address, 'app') == [0, 0]
+    assert consumers.committed(node.address, 'app') == [0, 0, 0, 0]  # the repartition topic has appeared under the group
     kraft.admin(node.address, 'groups', 'delete', 'app', '--yes')
     assert consumers.describe(node.address, 'app') is None
 
