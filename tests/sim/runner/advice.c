@@ -154,6 +154,21 @@ static void enlarge_disk(struct run *r, const struct problem_subject *s)
     }
 }
 
+// That disk can also fill up while the clients finish, and no replica on it catches up before it has room.
+void run_enlarge_full_disks(struct run *r)
+{
+    if (!r->sim.plan->uneven || !r->sim.quiet)
+        return;
+    struct arena arena;
+    arena_init(&arena);
+    struct problems list = {.arena = &arena};
+    run_health(r, &list);
+    for (const struct finding *f = list.first; f; f = f->next)
+        if (f->type == &problem_types[PROBLEM_LOG_DIR_FULL])
+            enlarge_disk(r, &f->subject);
+    arena_fini(&arena);
+}
+
 // The retention that was lowered by mistake is shorter than a late retry. Its undo must come first.
 static void restore_retention(struct run *r, const struct problem_subject *s)
 {

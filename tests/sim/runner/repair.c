@@ -289,6 +289,7 @@ void run_repair_tick(struct run *r)
 {
     if (r->faults_over || r->pauses)
         end_demotions(r);
+    run_enlarge_full_disks(r);
     if (r->sim.plan->mistakes) {
         run_follow_advice(r, RUN_ADVICE_BUT_FOR_MIRRORS);
         return;

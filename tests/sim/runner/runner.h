@@ -270,6 +270,7 @@ enum run_advice {
     RUN_ALL_ADVICE,
 };
 void run_follow_advice(struct run *r, enum run_advice which);
+void run_enlarge_full_disks(struct run *r);
 void run_start_forgotten(struct run *r, struct sim_node *n);           // if the operator has left it stopped
 void run_follow_mirror_advice(struct run *r, const struct finding *f); // mirror_advice.c
 // damage.c: single files that are damaged.
