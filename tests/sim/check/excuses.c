@@ -545,7 +545,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
                 "a clock is set or ahead, a request for a new epoch is repeated at transaction.version 0, "
                 "or a loss or a doubt is stored for __transaction_state",
             .scope = "that a producer is fenced in a transaction which that clock makes look too old, or in "
-                     "one of version 1 that was open at that loss",
+                     "one of version 1 that was open at that loss, by the clock that has dated it",
             .ends = "with its new epoch",
             .row = "A coordinator's clock jumps",
         },

@@ -177,16 +177,17 @@ static uint64_t spread_of_clocks_ms(const struct sim *s)
     return (uint64_t)(latest - earliest);
 }
 
-static bool stores_loss_of_state(const struct reference_batch *b)
+// One that has an id from `first` on, and a time from `since` on.
+static bool has_loss_of_state(const struct image *image, log_offset first, time_ms since)
 {
     struct arena arena;
     arena_init(&arena);
     int32_t count = 0;
-    const struct record_loss *losses = losses_list(b->after, &arena, &count);
+    const struct record_loss *losses = losses_list(image, &arena, &count);
     bool found = false;
     for (const struct record_loss *loss = losses; loss < losses + count; loss++)
-        found |= loss->id >= b->base &&
-                 slice_equal_str(topic_name(image_topic(b->after, loss->topic_id)), SIM_TXN_STATE_TOPIC);
+        found |= loss->id >= first && loss->time >= since &&
+                 slice_equal_str(topic_name(image_topic(image, loss->topic_id)), SIM_TXN_STATE_TOPIC);
     arena_fini(&arena);
     return found;
 }
@@ -197,11 +198,15 @@ static bool may_have_lost_its_end(const struct txn_producer *p)
     const struct sim *s = p->link.client->load->sim;
     const struct sim_reference *r = sim_checks_reference(s->checks);
     uint64_t spread_ms = spread_of_clocks_ms(s);
+    // A controller whose clock was ahead has dated it after all that has begun since.
+    time_ms future = world_host_wall(sim_cluster_node(s->cluster, 0)->host) + (time_ms)spread_ms + 1;
+    if (has_loss_of_state(sim_reference_image(r), 0, future))
+        return true;
     for (size_t i = sim_reference_count(r); i-- > 0;) {
         const struct reference_batch *b = sim_reference_batch(r, i);
         if (b->since_us / 1000 + spread_ms < p->begun_ms && s->clock_set_ms < b->since_us / 1000)
             return false;
-        if (stores_loss_of_state(b))
+        if (has_loss_of_state(b->after, b->base, 0))
             return true;
     }
     return false;
