@@ -7,7 +7,7 @@
 #   tests/run.sh --all                what CI runs: also most process tests, fixed seeds, lints, sanitizers and an upgrade from the last release
 #   tests/run.sh --nightly [PART]...  all that CI leaves out, or these parts of it:
 #       models      the long unit tests, and many more seeds of the models
-#       seeds       the simulator's other fixed seeds
+#       seeds       the simulator's long stored plans, and its other fixed seeds
 #       processes   the other slow tests on real processes
 #       upgrades    the tests that run the programs of older releases
 #       sanitizers  the slow unit tests and some process tests under ASan, and the simulator's trace under gcc, ASan and Clang
@@ -287,10 +287,14 @@ side_by_side() { # each side records its own failures, and fails only if it is k
 # ---- the parts of the nightly run
 
 nightly_models() { MALLOC_PERTURB_=0 stage unit-long unit build --suite long --suite extended; } # filling freed memory would double the time
-nightly_seeds() { sim_fixed_seeds nightly; }
 nightly_fuzz() { stage build-fuzzers build_fuzzers && stage fuzz sanitized fuzz_all; }
 nightly_planted() { stage planted-bugs "$python" tests/planted/run.py; }
 nightly_kafka() { KRAFT_BUILD=$PWD/build stage kafka "$python" tests/kafka/run.py; }
+
+nightly_seeds() {
+    stage sim-long-plans "build/$sim" --quiet --corpus tests/sim/corpus/long
+    sim_fixed_seeds nightly
+}
 
 nightly_processes() {
     stage last-release "$python" tests/lib/releases.py --last
