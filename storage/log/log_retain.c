@@ -76,7 +76,9 @@ static bool is_premature(const struct retention *r, unsigned i, time_ms from)
     int64_t keep = r->log->config->retention_ms;
     time_ms written = plog__written_at(r->log, i, r->rules->now);
     bool had_expired = written - from > keep && written - from > ARRIVAL_LAG_MS_MIN;
-    return (written < p->jumped_to ? p->unjumped : r->now) - (had_expired ? written : from) <= keep;
+    time_ms now = written < p->jumped_to ? p->unjumped : r->now;
+    time_ms since = had_expired ? written : from;
+    return now - since <= keep;
 }
 
 static unsigned count_by_time(const struct retention *r, unsigned n)
