@@ -63,18 +63,30 @@ static void pursue(struct model *m, enum autopilot_goal goal)
         autopilot__replace_lost(m);
     else if (goal == AUTOPILOT_RELIEVE)
         autopilot__relieve_disks(m);
+    else if (goal == AUTOPILOT_GROW)
+        autopilot__grow(m);
     else if (goal == AUTOPILOT_RETURN)
         autopilot__give_back(m);
     else
         autopilot__balance(m, goal);
 }
 
-// Tries the goals up to `last`. Returns whether the round holds all the moves of its goal.
-static bool choose_goal(struct model *m, enum autopilot_goal last)
+// Tries the goals, without the optional ones unless the cluster is settled. Returns whether the round holds
+// all the moves of its goal. Mere advice must not keep a topic from growing, so that comes first in the mode
+// advise.
+static bool choose_goal(struct model *m, bool is_settled)
 {
+    static const enum autopilot_goal advising[] = {AUTOPILOT_GROW, AUTOPILOT_REPLACE, AUTOPILOT_RELIEVE},
+                                     acting[] = {AUTOPILOT_REPLACE, AUTOPILOT_RELIEVE, AUTOPILOT_GROW},
+                                     optional[] = {AUTOPILOT_RETURN, AUTOPILOT_RACKS, AUTOPILOT_FILL,
+                                                   AUTOPILOT_TRAFFIC};
     struct autopilot_decision *d = m->d;
+    const enum autopilot_goal *healing = autopilot_mode(d->image) == AUTOPILOT_ADVISE ? advising : acting;
+    size_t first = sizeof acting / sizeof *acting,
+           all = first + (is_settled ? sizeof optional / sizeof *optional : 0);
     bool whole = true;
-    for (enum autopilot_goal goal = AUTOPILOT_REPLACE; goal <= last && !d->goal; goal++) {
+    for (size_t i = 0; i < all && !d->goal; i++) {
+        enum autopilot_goal goal = i < first ? healing[i] : optional[i - first];
         pursue(m, goal);
         whole = autopilot__make_round(m) && d->transfers_count == 0;
         d->goal = d->moves.count + d->transfers_count > 0 ? goal : AUTOPILOT_NO_GOAL;
@@ -96,7 +108,7 @@ static void report_hold(struct model *m)
             : arena_printf(m->context.arena, "all brokers of rack " SLICE_FMT, SLICE_ARG(hold->rack));
     int32_t first = d->waits_count;
     if (!is_early(m))
-        (void)choose_goal(m, AUTOPILOT_RELIEVE);
+        (void)choose_goal(m, false);
     for (int32_t i = first; i < d->waits_count; i++)
         d->waits[i].blocked = false;
     if (d->goal && autopilot_mode(d->image) >= AUTOPILOT_HEAL)
@@ -129,7 +141,7 @@ static bool is_allowed(struct model *m)
 {
     const struct autopilot_decision *d = m->d;
     const char *goal = autopilot_goal_name(d->goal);
-    enum autopilot_mode needed = d->goal >= AUTOPILOT_FILL ? AUTOPILOT_BALANCE : AUTOPILOT_HEAL;
+    enum autopilot_mode needed = autopilot_goal_mode(d->goal);
     bool urgent = autopilot_goal_heals(d->goal);
     struct errmsg why;
     if (!release_cluster_can(d->image, CAPABILITY_AUTOPILOT, &why)) // first, since it refuses a new mode too
@@ -191,7 +203,7 @@ static void decide(struct model *m)
     d->early = !held && is_early(m);
     bool whole = true;
     if (!d->early && !held)
-        whole = choose_goal(m, running || unsettled ? AUTOPILOT_RELIEVE : AUTOPILOT_TRAFFIC);
+        whole = choose_goal(m, !running && !unsettled);
     autopilot__review(m, unsettled != NULL, d->goal == AUTOPILOT_REPLACE && autopilot_engaged(d->image));
     if (is_own_plan_paused(m))
         autopilot__wait(m, "paused", d->goal || autopilot_goal_heals(autopilot_sole_goal(d->image)),

@@ -11,6 +11,7 @@
 
 void autopilot__replace_lost(struct model *m);  // autopilot_replace.c
 void autopilot__relieve_disks(struct model *m); // autopilot_relieve.c
+void autopilot__grow(struct model *m);          // autopilot_grow.c
 void autopilot__give_back(struct model *m);     // autopilot_return.c
 // autopilot_balance.c: racks, fill or traffic. The second runs in every decision.
 void autopilot__balance(struct model *m, enum autopilot_goal goal);

@@ -12,6 +12,7 @@
 #include "core/base/unit_text.h"
 #include "core/config/check.h"
 #include "core/config/tier_config.h"
+#include "core/controller/default_factor.h"
 #include "core/controller/moves/plan_throttle.h"
 
 // Whatever the interval, a slow start of a copy is no stall.
@@ -186,10 +187,12 @@ static const char *why_withdraw(const struct review *r, const struct model_parti
     const struct model *m = r->m;
     const struct plan_move *move = p->own;
     bool optional = !autopilot_goal_heals(move->goal), running = p->own_runs;
-    if (autopilot_mode(m->d->image) < (move->goal >= AUTOPILOT_FILL ? AUTOPILOT_BALANCE : AUTOPILOT_HEAL))
+    if (autopilot_mode(m->d->image) < autopilot_goal_mode(move->goal))
         return "the mode has changed";
     if (autopilot_pinned(m->d->image, move->topic))
         return "its topic was pinned";
+    if (move->goal == AUTOPILOT_GROW && !running && !topic_follows_cluster(m->d->image, move->topic))
+        return "an operator has named its replication factor";
     if (optional && (r->healing_due || p->has_lost))
         return "lost replicas come first";
     if (!running && (m->hold.reason || (r->unsettled && optional)))

@@ -31,6 +31,7 @@ void autopilot__reset_planner(struct model *m)
         plan->replicas = plan->target = m->partitions[i].replicas;
         plan->leaving = plan->avoided = plan->disliked = (struct broker_list){0};
         plan->freedom = freedom_of(&m->partitions[i]);
+        plan->factor = 0;
         plan->obstacle = PLANNER_FEASIBLE;
     }
 }

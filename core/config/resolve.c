@@ -89,6 +89,9 @@ static struct slice built_in(const struct config_chain *chain, enum config_kind 
 static struct slice source_get(const struct config_chain *chain, enum config_kind kind,
                                enum config_source source, struct slice name)
 {
+    bool is_static = source == CONFIG_SOURCE_FILE || source == CONFIG_SOURCE_DEFAULT;
+    if (is_static && chain->min_isr_by_factor && slice_equal_str(name, "min.insync.replicas"))
+        return source == CONFIG_SOURCE_DEFAULT ? slice_str(chain->min_isr_by_factor) : SLICE_NULL;
     switch (source) {
     case CONFIG_SOURCE_DYNAMIC_BROKER:
         return layer_get(&chain->broker, name);

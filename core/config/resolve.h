@@ -45,6 +45,9 @@ struct config_chain {
     struct config_layer stored;   // the cluster's; if this layer is empty, the file applies
     struct config_layer retained; // this broker's exceptions to those
     bool stored_before_0_8;       // see default_lines_agreed_before_0_8
+    // For a topic whose min.insync.replicas goes by its factor, the value that stands in for the file's and
+    // the built-in one. Otherwise NULL.
+    const char *min_isr_by_factor;
 };
 
 struct config_synonym {

@@ -684,6 +684,11 @@ int server_config_make(struct config_values *values, const struct config_warn *w
     return 0;
 }
 
+int32_t server_config_if_set(const struct server_config *c, const char *key)
+{
+    return config_values_get(&c->values, key).len > 0 ? (int32_t)config__long(c, key) : 0;
+}
+
 void server_config_free(struct server_config *c)
 {
     if (c) {

@@ -146,6 +146,9 @@ void server_config_set_host(struct server_config *c, const char *host);
 // Resolves relative entries of log.dirs, because the admin APIs name directories by absolute paths.
 void server_config_set_working_dir(struct server_config *c, const char *working_dir);
 
+// The value of a numeric key if the file states it; otherwise 0.
+int32_t server_config_if_set(const struct server_config *c, const char *key);
+
 // Listener of this name, NULL: none. Case does not matter.
 const struct config_endpoint *server_config_listener(const struct server_config *c, const char *name);
 // Is this listener one of controller.listener.names?

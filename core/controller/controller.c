@@ -5,6 +5,7 @@
 
 #include "core/base/assert.h"
 #include "core/controller/controller_priv.h"
+#include "core/metadata/min_isr.h"
 
 struct refusal controller__refuse(struct controller *c, enum kafka_error code, const char *fmt, ...)
 {
@@ -91,8 +92,7 @@ int32_t controller__parse_count(struct slice text, int32_t otherwise)
 
 int32_t controller__min_isr(const struct controller *c, const struct image_topic *t)
 {
-    int32_t file = c->opts->min_insync_replicas > 0 ? c->opts->min_insync_replicas : 1;
-    return controller__parse_count(topic_setting(c->image, t, "min.insync.replicas"), file);
+    return min_isr_configured(c->image, t, c->opts->min_insync_replicas);
 }
 
 bool controller__seen(struct hmap *set, struct slice name)

@@ -79,8 +79,8 @@ struct controller_opts {
     struct slice cluster_id;     // text form
     struct slice listener;       // name of the controller listener, which a voter to add must have
     int32_t num_partitions;      // num.partitions: for CreateTopics with -1
-    int16_t replication_factor;  // default.replication.factor: for CreateTopics with -1
-    int32_t min_insync_replicas; // min.insync.replicas of the file, where no config says otherwise
+    int16_t replication_factor;  // default.replication.factor of the file; 0: not set
+    int32_t min_insync_replicas; // min.insync.replicas of the file; 0: not set
     bool unclean_election;       // unclean.leader.election.enable of the file
     bool delete_topics;          // delete.topic.enable
     bool has_object_store;       // this node has a store for tiered topics

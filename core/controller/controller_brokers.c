@@ -6,6 +6,7 @@
 // disk has the directories but no such evidence. A process or machine that has been replaced gets the id
 // back only if the operator reclaims it.
 #include "core/controller/controller_defaults.h"
+#include "core/controller/default_factor.h"
 #include "core/controller/mirror/controller_mirrors.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/departures.h"
@@ -340,6 +341,18 @@ static void register_defaults(struct controller *c, const struct kp_broker_regis
         records);
 }
 
+// The default factor once the registration counts, with which the broker compares its own.
+static int32_t factor_with(struct controller *c, struct record_list *records)
+{
+    struct stage stage;
+    controller__stage_begin(c, &stage, records);
+    stage.replayed = records->count - 1;
+    controller__staged(c, &stage, records);
+    int32_t named = default_factor_named(c, SLICE_LIT(""));
+    controller__stage_end(c, &stage);
+    return named > 0 ? named : FULL_FACTOR;
+}
+
 void controller_register_broker(struct controller *c, const struct kp_broker_registration_request *in,
                                 int16_t version, struct kp_broker_registration_response *out,
                                 struct record_list *records)
@@ -372,7 +385,7 @@ void controller_register_broker(struct controller *c, const struct kp_broker_reg
     struct controller_session *session = controller_session_of(c->sessions, in->broker_id, out->broker_epoch);
     session->heard = c->now;
     struct kp_topic_defaults defaults = {.num_partitions = c->opts->num_partitions,
-                                         .replication_factor = c->opts->replication_factor};
+                                         .replication_factor = factor_with(c, records)};
     kp_tag_add_topic_defaults(&out->unknown_tags, defaults, c->arena);
 }
 
@@ -464,7 +477,7 @@ static void write_retirement(struct controller *c, const struct image_controller
         r->end_points[i].port = gone->endpoints[i].port;
         r->end_points[i].security_protocol = gone->endpoints[i].security_protocol;
     }
-    const struct feature_range *own = node_features(c->arena, 1, FEATURE_RETIRED, &r->features_count);
+    const struct feature_range *own = node_features(c->arena, NULL, FEATURE_RETIRED, &r->features_count);
     r->features = arena_zalloc(c->arena, (size_t)r->features_count * sizeof *r->features);
     for (int32_t i = 0; i < r->features_count; i++) {
         r->features[i].name = slice_str(own[i].name);

@@ -413,6 +413,9 @@ static struct refusal alter(struct controller *c, int8_t type, struct slice name
         return no;
     uint32_t before = records->count;
     write_difference(records, type, name, now, &next);
+    if (type == CONFIG_RESOURCE_BROKER && name.len == 0 &&
+        !slice_is_null(value_of(&next, SLICE_LIT(MIN_ISR))))
+        controller__note_operators_min_isr(c, records);
     if (records->count > CONTROLLER_RECORDS_MAX)
         no = too_many(c);
     else if (protection)

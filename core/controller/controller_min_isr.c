@@ -3,18 +3,34 @@
 //
 // Controller and leaders must agree on the value, so it is a dynamic config, which outranks every file. To
 // keep the files effective, nodes register the value of theirs (FEATURE_MIN_ISR), and the cluster's value
-// follows the highest of them until an operator sets another. The controller recognizes its own value by a
-// copy in its private state; no copy means 1.
+// follows their choice (file_counts.h) until an operator sets another. The controller recognizes its own
+// value by a copy in its private state; no copy means 1, and a copy of 0 matches no value.
+//
+// Where the files choose nothing, the cluster has no value, and the copy is MIN_ISR_BY_FACTOR_TEXT. An older
+// leader would then ask for one replica where this controller counts on two, and commit records that an
+// eligible replica lacks. So the value is 1 for as long as such a node is registered. An older controller
+// asks for less than the leaders do, which is safe.
 //
 // Without the ELR each leader applies its own file, so a new broker whose file lacks the line would
 // acknowledge records that only it has. The cluster then has a value for as long as a broker's file is below
 // another broker's. The files of separate controllers do not count here, because no leader has applied them.
+//
+// Two internal topics have a key of their own for the minimum. Kafka copies it once, at the topic's creation,
+// so a cluster keeps the 1 that its first node needed. Here their value follows the brokers' files in the
+// same way, with a copy under the topic's name.
 #include "core/controller/controller_priv.h"
 #include "core/controller/elr.h"
+#include "core/controller/file_counts.h"
+#include "core/metadata/min_isr.h"
 #include "core/metadata/private_state.h"
+#include "core/metadata/topic_name.h"
 
 #define MIN_ISR SLICE_LIT("min.insync.replicas")
 #define ALL SLICE_LIT("") // all brokers, or all topics
+#define BY_FACTOR SLICE_LIT(MIN_ISR_BY_FACTOR_TEXT)
+#define NO_MATCH SLICE_LIT("0")
+#define INTERNAL_MIN_ISR 2 // Kafka's default of the internal topics' keys
+#define FOLLOW_RECORDS_MAX 6
 
 static struct slice cluster_value(const struct image *img)
 {
@@ -32,46 +48,53 @@ static bool has_copy_of(const struct image *img, struct slice value)
            slice_equal(value, private_state_get(img, PRIVATE_DERIVED_CONFIGS, MIN_ISR));
 }
 
-static int32_t raised_by(int32_t value, const struct image_feature_range *features, int32_t count)
+static int32_t chosen_by_brokers(const struct image *img, const char *feature)
 {
-    for (int32_t i = 0; i < count; i++)
-        if (slice_equal_str(features[i].name, FEATURE_MIN_ISR) && features[i].max > value)
-            return features[i].max;
-    return value;
+    return file_counts_choice(file_counts_of_brokers(img, feature), (struct file_counts){0}, 1);
 }
 
-static int32_t raised_by_brokers(int32_t value, const struct image *img)
+// The value that the files ask for, or MIN_ISR_BY_FACTOR.
+static int32_t or_default(const struct image *img, int32_t chosen)
 {
-    for (const struct image_broker *b = NULL; (b = image_broker_next(img, b)) != NULL;)
-        value = raised_by(value, b->features, b->features_count);
-    return value;
+    if (chosen > 0)
+        return chosen;
+    return release_cluster_can(img, CAPABILITY_DEFAULT_COPIES, NULL) ? MIN_ISR_BY_FACTOR : 1;
 }
 
-static int32_t highest_in_files(const struct controller *c)
+static int32_t wanted_with_elr(const struct controller *c)
 {
-    int32_t own = c->opts->min_insync_replicas > 0 ? c->opts->min_insync_replicas : 1;
-    int32_t value = raised_by_brokers(own, c->image);
-    for (const struct image_controller *n = NULL; (n = image_controller_next(c->image, n)) != NULL;)
-        value = raised_by(value, n->features, n->features_count);
-    return value;
+    struct file_counts controllers =
+        file_counts_of_controllers(c->image, FEATURE_MIN_ISR, c->opts->min_insync_replicas);
+    return or_default(c->image,
+                      file_counts_choice(file_counts_of_brokers(c->image, FEATURE_MIN_ISR), controllers, 1));
 }
 
 // Apache Kafka's brokers do not tell what their files have.
 static bool a_broker_has_less(const struct image *img, int32_t value)
 {
-    for (const struct image_broker *b = NULL; (b = image_broker_next(img, b)) != NULL;)
-        if (raised_by(1, b->features, b->features_count) < value &&
+    for (const struct image_broker *b = NULL; value > 1 && (b = image_broker_next(img, b)) != NULL;)
+        if (file_count_of(b, FEATURE_MIN_ISR) < value &&
             release_of(b->features, b->features_count) != RELEASE_STOCK)
             return true;
     return false;
 }
 
+static struct slice text_of(struct controller *c, int32_t value)
+{
+    return slice_str(arena_printf(c->arena, "%d", value));
+}
+
+// Appends the records that make this the controller's own value, if it is not yet.
 static void write_derived(struct controller *c, int32_t value, struct record_list *records)
 {
-    struct slice text = slice_str(arena_printf(c->arena, "%d", value));
-    config_record_add(records, CONFIG_RESOURCE_BROKER, ALL, MIN_ISR, text);
-    if (value != derived_value(c->image))
-        private_state_set(records, PRIVATE_DERIVED_CONFIGS, MIN_ISR, text);
+    bool by_factor = value == MIN_ISR_BY_FACTOR;
+    struct slice now = cluster_value(c->image);
+    if (by_factor ? !slice_is_null(now) : controller__parse_count(now, 0) != value)
+        config_record_add(records, CONFIG_RESOURCE_BROKER, ALL, MIN_ISR,
+                          by_factor ? SLICE_NULL : text_of(c, value));
+    if (value != (min_isr_goes_by_factor(c->image) ? MIN_ISR_BY_FACTOR : derived_value(c->image)))
+        private_state_set(records, PRIVATE_DERIVED_CONFIGS, MIN_ISR,
+                          by_factor ? BY_FACTOR : text_of(c, value));
 }
 
 static int drop_broker_value(const struct image_config *config, void *records)
@@ -87,9 +110,9 @@ static int drop_broker_value(const struct image_config *config, void *records)
 void controller__establish_min_isr(struct controller *c, struct record_list *records)
 {
     if (slice_is_null(cluster_value(c->image)))
-        write_derived(c, highest_in_files(c), records);
+        write_derived(c, wanted_with_elr(c), records);
     else if (!has_copy_of(c->image, cluster_value(c->image))) // an operator's must not pass for a derived one
-        private_state_set(records, PRIVATE_DERIVED_CONFIGS, MIN_ISR, SLICE_LIT("0"));
+        private_state_set(records, PRIVATE_DERIVED_CONFIGS, MIN_ISR, NO_MATCH);
     (void)image_config_each(c->image, drop_broker_value, records);
     elr_drop_leftovers(c, records);
 }
@@ -105,7 +128,13 @@ void controller__keep_kafkas_min_isr(struct controller *c, struct record_list *r
     while (n && release_of(n->features, n->features_count) != RELEASE_STOCK)
         n = image_controller_next(img, n);
     if (n)
-        private_state_set(records, PRIVATE_DERIVED_CONFIGS, MIN_ISR, SLICE_LIT("0"));
+        private_state_set(records, PRIVATE_DERIVED_CONFIGS, MIN_ISR, NO_MATCH);
+}
+
+void controller__note_operators_min_isr(struct controller *c, struct record_list *records)
+{
+    if (min_isr_goes_by_factor(c->image))
+        private_state_set(records, PRIVATE_DERIVED_CONFIGS, MIN_ISR, NO_MATCH);
 }
 
 // A copy that outlasted the controller's own value would let an equal one of an operator pass for it.
@@ -113,10 +142,10 @@ static void follow_without_elr(struct controller *c, struct record_list *records
 {
     struct slice now = cluster_value(c->image);
     bool is_own = has_copy_of(c->image, now);
-    int32_t wanted = raised_by_brokers(1, c->image);
-    if ((is_own || slice_is_null(now)) && a_broker_has_less(c->image, wanted)) {
-        if (controller__parse_count(now, 0) != wanted)
-            write_derived(c, wanted, records);
+    int32_t wanted = or_default(c->image, chosen_by_brokers(c->image, FEATURE_MIN_ISR));
+    if ((is_own || slice_is_null(now)) &&
+        (wanted == MIN_ISR_BY_FACTOR || a_broker_has_less(c->image, wanted))) {
+        write_derived(c, wanted, records);
         return;
     }
     if (is_own)
@@ -125,18 +154,62 @@ static void follow_without_elr(struct controller *c, struct record_list *records
         private_state_set(records, PRIVATE_DERIVED_CONFIGS, MIN_ISR, SLICE_NULL);
 }
 
-void controller_follow_min_isr(struct controller *c, struct record_list *records)
+static void follow_with_elr(struct controller *c, struct record_list *records)
 {
-    if (records->count + 2 > CONTROLLER_RECORDS_MAX)
-        return;
-    if (!controller__elr_enabled(c->image)) {
-        follow_without_elr(c, records);
+    int32_t now = controller__parse_count(cluster_value(c->image), 0);
+    if (now == 0 || now == derived_value(c->image))
+        write_derived(c, wanted_with_elr(c), records);
+}
+
+// A value without a copy is taken for that of the broker which created the topic, if some file still has it.
+static bool is_from_a_file(const struct image *img, const char *feature, struct slice value)
+{
+    for (const struct image_broker *b = NULL; (b = image_broker_next(img, b)) != NULL;) {
+        int32_t stated = file_count_of(b, feature);
+        if (controller__parse_count(value, 0) == (stated > 0 ? stated : INTERNAL_MIN_ISR))
+            return true;
+    }
+    return false;
+}
+
+// Where no key is set at all, the topic has no value, so that its minimum goes by its factor too.
+static void follow_internal(struct controller *c, struct slice topic, const char *feature,
+                            struct record_list *records)
+{
+    const struct image *img = c->image;
+    struct slice copy = private_state_get(img, PRIVATE_DERIVED_CONFIGS, topic);
+    if (!image_topic_named(img, topic)) {
+        if (!slice_is_null(copy))
+            private_state_set(records, PRIVATE_DERIVED_CONFIGS, topic, SLICE_NULL);
         return;
     }
-    int32_t now = controller__parse_count(cluster_value(c->image), 0), wanted = highest_in_files(c);
-    if (now == wanted || (now != 0 && now != derived_value(c->image)))
+    struct slice now = image_config_value(img, CONFIG_RESOURCE_TOPIC, topic, MIN_ISR);
+    bool is_own = slice_is_null(copy) ? is_from_a_file(img, feature, now)
+                                      : slice_equal(copy, slice_is_null(now) ? BY_FACTOR : now);
+    // An older broker does not tell what its file has.
+    if (!is_own || !(slice_is_null(now) || release_cluster_can(img, CAPABILITY_DEFAULT_COPIES, NULL)))
         return;
+    int32_t chosen = chosen_by_brokers(img, feature);
+    bool by_factor = chosen == 0 && min_isr_goes_by_factor(img) && slice_is_null(cluster_value(img));
+    struct slice wanted = by_factor ? SLICE_NULL : text_of(c, chosen > 0 ? chosen : INTERNAL_MIN_ISR);
+    if (!slice_equal(now, wanted))
+        config_record_add(records, CONFIG_RESOURCE_TOPIC, topic, MIN_ISR, wanted);
+    if (!slice_equal(copy, by_factor ? BY_FACTOR : wanted))
+        private_state_set(records, PRIVATE_DERIVED_CONFIGS, topic, by_factor ? BY_FACTOR : wanted);
+}
+
+void controller_follow_min_isr(struct controller *c, struct record_list *records)
+{
     uint32_t first = records->count;
-    write_derived(c, wanted, records);
+    if (first + FOLLOW_RECORDS_MAX > CONTROLLER_RECORDS_MAX)
+        return;
+    if (controller__elr_enabled(c->image))
+        follow_with_elr(c, records);
+    else
+        follow_without_elr(c, records);
+    if (records->count == first) { // else they follow at the next tick
+        follow_internal(c, SLICE_LIT(TOPIC_TRANSACTION_STATE), FEATURE_TRANSACTIONS_MIN_ISR, records);
+        follow_internal(c, SLICE_LIT(TOPIC_SHARE_GROUP_STATE), FEATURE_SHARES_MIN_ISR, records);
+    }
     (void)elr_follow_configs(c, first, records); // if that refuses, a later tick tries again
 }

@@ -49,6 +49,8 @@ int32_t controller__parse_count(struct slice text, int32_t otherwise);
 void controller__establish_min_isr(struct controller *c, struct record_list *records);
 // At activation: a value that Apache Kafka's controllers have set stays, like an operator's.
 void controller__keep_kafkas_min_isr(struct controller *c, struct record_list *records);
+// An operator gives the cluster a value. If that is 1, it would otherwise pass for the controller's own.
+void controller__note_operators_min_isr(struct controller *c, struct record_list *records);
 // Whether a set of names (or ids) has this one already; adds it. `set` is an initialised HMAP_SLICE map.
 bool controller__seen(struct hmap *set, struct slice name);
 

@@ -3,17 +3,20 @@
 #include "core/config/normalize.h"
 #include "core/controller/autopilot/autopilot_state.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/default_factor.h"
 #include "core/controller/deleted_topics.h"
 #include "core/controller/undo/topic_deleted.h"
 #include "core/controller/moves/intent.h"
 #include "core/controller/protected_topics.h"
-#include "core/controller/moves/topic_growth.h"
+#include "core/metadata/min_isr.h"
 #include "core/protocol/gen/create_topics_request.h"
 #include "core/protocol/gen/create_topics_response.h"
 #include "core/protocol/gen/delete_topics_request.h"
 #include "core/protocol/gen/delete_topics_response.h"
 #include "core/metadata/mirror/mirrors.h"
 #include "core/metadata/topic_name.h"
+
+#define SOURCE_DEFAULT 5 // the ConfigSource of a built-in value
 
 typedef struct kp_create_topics_request_creatable_topic creatable_topic;
 typedef struct kp_create_topics_response_creatable_topic_result created_topic;
@@ -102,8 +105,7 @@ static struct refusal placement_of(struct controller *c, const creatable_topic *
     if (in->assignments_count > 0)
         return manual_placement(c, in, out);
     int32_t count = partitions_asked(c, in);
-    int32_t factor =
-        in->replication_factor == -1 ? topic_growth__default_factor(c, in->name) : in->replication_factor;
+    int32_t factor = in->replication_factor == -1 ? default_factor_of(c, in->name) : in->replication_factor;
     if (count < 1)
         return controller__refuse(c, KE_INVALID_PARTITIONS, "A topic needs at least one partition, not %d.",
                                   count);
@@ -180,6 +182,10 @@ static void answer_key(void *to, struct slice key)
     config->config_source = info.source;
     config->read_only = info.read_only;
     config->is_sensitive = info.sensitive;
+    if (slice_equal_str(key, "min.insync.replicas") && info.source == SOURCE_DEFAULT &&
+        min_isr_goes_by_factor(a->c->image))
+        config->value = slice_str(
+            arena_printf(a->c->arena, "%d", min_isr_asked(MIN_ISR_BY_FACTOR, out->replication_factor)));
     if (config->is_sensitive)
         config->value = SLICE_NULL;
 }
@@ -242,8 +248,6 @@ static struct refusal create_topic(struct controller *c, const creatable_topic *
     uint32_t before = records->count;
     struct uuid id = controller__new_topic_id(c);
     no = topic_records(c, in, &placed, configs, id, records);
-    if (in->replication_factor == -1 && in->assignments_count <= 0)
-        topic_growth__start(in->name, id, placed.factor, records);
     if (no.code == KE_NONE && records->count > CONTROLLER_RECORDS_MAX)
         no = controller__refuse(c, KE_POLICY_VIOLATION,
                                 "One request can create at most %d topics and partitions.",
@@ -296,6 +300,8 @@ void controller_create_topics(struct controller *c, const struct kp_create_topic
             (void)controller__seen(&twice, in->topics[i].name);
     hmap_clear(&names);
     bool excessive = too_much(c, in);
+    struct uuid *following = arena_alloc(c->arena, (size_t)count * sizeof *following + 1);
+    int32_t following_count = 0;
     for (int32_t i = 0; i < count; i++) {
         const creatable_topic *topic = &in->topics[i];
         if (controller__seen(&names, topic->name))
@@ -316,7 +322,13 @@ void controller_create_topics(struct controller *c, const struct kp_create_topic
             no = create_topic(c, topic, &shapes, may_describe_configs, result, records);
         result->error_code = (int16_t)no.code;
         result->error_message = no.text;
+        if (no.code == KE_NONE && topic->replication_factor == -1 && topic->assignments_count <= 0 &&
+            default_factor_named(c, topic->name) == 0)
+            following[following_count++] = result->topic_id;
     }
+    for (int32_t i = 0; i < following_count;
+         i++) // last, so that they do not count towards the request's limit
+        default_factor_follow(following[i], records);
     out->throttle_time_ms = c->mutations.throttle_ms;
     hmap_fini(&names);
     hmap_fini(&twice);

@@ -139,14 +139,12 @@ bool partition_change__acceptable(const struct partition_change *b, broker_id id
 }
 
 // ---- ELR ----
-// What the leader asks for if no replica is eligible. New replicas count from the change that ends their
-// move. Those that this change removes still count, as in Kafka; if all others are in sync, none can be
-// eligible.
+// What the leader asks for after this change, if no replica is eligible. A change that removes replicas can
+// lower a minimum that goes by the factor, and the leader then commits without the eligible ones.
 static int32_t effective_min_isr(const struct partition_change *b)
 {
-    int32_t adding = b->adding_count > 0 ? b->p->adding_count : 0;
-    return min_isr_effective(controller__min_isr(b->c, b->topic), b->p->replicas_count,
-                             min_isr_uncounted(b->c->image, b->p->leader, adding, 0));
+    return min_isr_effective(controller__min_isr(b->c, b->topic), b->replicas_count,
+                             min_isr_uncounted(b->c->image, b->p->leader, b->adding_count, 0));
 }
 
 static void add_once(broker_id *ids, int32_t *count, broker_id id)
@@ -328,7 +326,8 @@ static bool needs_a_removed_replica(const struct partition_change *b, int32_t st
     bool has_records = staying < b->isr_count;
     for (int32_t i = 0; i < b->removing_count; i++)
         has_records |= contains(b->elr, b->elr_count, b->removing[i]);
-    return has_records && staying < controller__min_isr(b->c, b->topic);
+    return has_records && staying < min_isr_asked(controller__min_isr(b->c, b->topic),
+                                                  b->replicas_count - b->removing_count);
 }
 
 // Names a successor among the replicas that stay, if the reassignment removes a leader that can hand over.

@@ -7,6 +7,7 @@
 #include "core/base/broker_list.h"
 #include "core/config/check.h"
 #include "core/controller/autopilot/autopilot_state.h"
+#include "core/controller/default_factor.h"
 #include "core/controller/loss/losses.h"
 #include "core/controller/loss/restores.h"
 #include "core/controller/moves/plan_throttle.h"
@@ -18,14 +19,6 @@
 #include "core/metadata/release.h"
 
 #define TINY_THROTTLE_BYTES 1000 // per second; the autopilot accepts no less
-
-static int32_t min_isr_of(const struct image *image, enum config_resource_type type, struct slice name,
-                          int32_t otherwise)
-{
-    struct slice text = image_config_value(image, type, name, SLICE_LIT("min.insync.replicas"));
-    int64_t value;
-    return text.len > 0 && config_read_long(text, &value) ? (int32_t)value : otherwise;
-}
 
 // An operator has asked for that, and broker_demoted tells what it costs, once all leaders measure it. A
 // demotion never leaves one member.
@@ -77,18 +70,21 @@ void problems_of_lagging_maintenance(struct problems *list, const struct image *
 }
 
 static void examine_topic(struct problems *list, const struct image *image, const struct image_topic *t,
-                          int32_t min_isr, int32_t brokers_up, bool lacks_elr, struct rack_risk *racks)
+                          int32_t configured, int32_t brokers_up, bool lacks_elr, struct rack_risk *racks)
 {
     if (backup_restore_is_unfinished(backup_restore_of(image, topic_id(t))))
         problems_add(list, PROBLEM_RESTORE_UNFINISHED,
                      (struct problem_subject){.node = -1, .topic = topic_name(t)}, SLICE_FMT,
                      SLICE_ARG(topic_name(t)));
+    bool follows =
+        topic_follows_cluster(image, topic_id(t)); // the autopilot reports what keeps it from growing
     for (partition_id i = 0; i < topic_partition_count(t); i++) {
         const struct image_partition *p = topic_partition(t, i);
         if (!p)
             continue;
+        int32_t min_isr = min_isr_asked(configured, p->replicas_count - p->adding_count);
         // With no more replicas than its minimum, a topic refuses writes when any of them is down.
-        if (p->replicas_count == 1 && brokers_up > min_isr)
+        if (p->replicas_count == 1 && brokers_up > min_isr && !follows)
             problems_add(list, PROBLEM_SINGLE_REPLICA,
                          (struct problem_subject){
                              .node = -1, .topic = topic_name(t), .partition = i, .replicas = min_isr + 1},
@@ -96,14 +92,14 @@ static void examine_topic(struct problems *list, const struct image *image, cons
         if (p->replicas_count > 1 && p->replicas_count <= min_isr && !partition_reassigning(p))
             problems_add_partition(list, PROBLEM_NO_SPARE_REPLICA, -1, topic_name(t), i);
         // Under a minimum of 1, no replica that leaves the ISR of a leader becomes eligible.
-        if (lacks_elr && min_isr_effective_of(image, p, min_isr) > 1)
+        if (lacks_elr && min_isr_effective_of(image, p, configured) > 1)
             problems_add_partition(list, PROBLEM_ELR_OFF, -1, topic_name(t), i);
-        rack_risks_count(racks, image, t, i, min_isr_effective_of(image, p, min_isr));
+        rack_risks_count(racks, image, t, i, min_isr_effective_of(image, p, configured));
         if (p->leader == LEADER_NONE) {
             problems_add_partition(list, PROBLEM_OFFLINE_PARTITIONS, -1, topic_name(t), i);
             continue;
         }
-        if (p->isr_count < min_isr_effective_of(image, p, min_isr))
+        if (p->isr_count < min_isr_effective_of(image, p, configured))
             problems_add_partition(list, PROBLEM_UNDER_MIN_ISR, -1, topic_name(t), i);
         if (lacks_an_original_replica(image, p))
             problems_add_partition(list, PROBLEM_UNDER_REPLICATED, -1, topic_name(t), i);
@@ -228,13 +224,11 @@ void problems_of_image(struct problems *list, const struct image *image, int32_t
             receives_under_tiny_throttle(image, b->id, list->arena))
             problems_add(list, PROBLEM_TINY_THROTTLE, OF_NODE(b->id), NULL);
     }
-    int32_t cluster_min_isr = min_isr_of(image, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), file_min_isr);
     bool lacks_elr = image_feature_level(image, SLICE_LIT(FEATURE_ELR)) < 1 && could_have_elr(image);
     struct rack_risk *racks = rack_risks_create(image, list->arena);
     for (const struct image_topic *t = NULL; (t = image_topic_next(image, t));)
-        examine_topic(list, image, t,
-                      min_isr_of(image, CONFIG_RESOURCE_TOPIC, topic_name(t), cluster_min_isr), brokers_up,
-                      lacks_elr, racks);
+        examine_topic(list, image, t, min_isr_configured(image, t, file_min_isr), brokers_up, lacks_elr,
+                      racks);
     problems_of_racks(list, image, racks, voters);
     problems_of_registrations(list, image, voters);
     problems_of_configs(list, image);

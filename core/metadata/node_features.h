@@ -4,21 +4,30 @@
 #define KRAFT_METADATA_NODE_FEATURES_H
 
 #include "core/base/arena.h"
+#include "core/config/check.h"
+#include "core/config/values.h"
 #include "core/metadata/metadata_version.h"
 #include "core/metadata/release.h"
 
-// Kafka's features, then the pseudo-features of release.h. `min_isr`: min.insync.replicas of the node's file.
-// `mark`: one more pseudo-feature, without levels; may be NULL.
-static inline const struct feature_range *node_features(struct arena *arena, int32_t min_isr,
+// Kafka's features, then the pseudo-features of release.h. `file` is the node's; `mark` is one more
+// pseudo-feature, without levels. Both may be NULL.
+static inline const struct feature_range *node_features(struct arena *arena, const struct config_values *file,
                                                         const char *mark, int32_t *count)
 {
+    static const char *const stated[] = {FEATURE_MIN_ISR, FEATURE_FACTOR, FEATURE_TRANSACTIONS_MIN_ISR,
+                                         FEATURE_SHARES_MIN_ISR};
+    const size_t stated_count = sizeof stated / sizeof *stated;
     const struct feature_range *kafka = feature_ranges(count);
-    struct feature_range *all = arena_alloc(arena, ((size_t)*count + 3) * sizeof *all);
+    struct feature_range *all = arena_alloc(arena, ((size_t)*count + stated_count + 2) * sizeof *all);
     memcpy(all, kafka, (size_t)*count * sizeof *all);
     all[(*count)++] = (struct feature_range){FEATURE_RELEASE, 0, RELEASE_CURRENT};
-    if (min_isr > 1)
-        all[(*count)++] =
-            (struct feature_range){FEATURE_MIN_ISR, 0, (int16_t)(min_isr < INT16_MAX ? min_isr : INT16_MAX)};
+    for (size_t i = 0; file && i < stated_count; i++) {
+        struct slice text = config_values_get(file, stated[i] + strlen("kraft."));
+        int64_t value;
+        if (text.len > 0 && config_read_long(text, &value) && value > 0)
+            all[(*count)++] =
+                (struct feature_range){stated[i], 0, (int16_t)(value < INT16_MAX ? value : INT16_MAX)};
+    }
     if (mark)
         all[(*count)++] = (struct feature_range){mark, 0, 0};
     return all;

@@ -21,6 +21,7 @@ PRIVATE(RESTORE, "restore/", TOPIC, SWEPT,
     "PARTITION [BROKER] = STATE BROKER ID TIME START END FORMER-START FORMER-END FINGERPRINT OTHER-TOPIC NEXT-EPOCH",
     "controller/loss/restores.h")
 PRIVATE(FROM_BACKUP, "from-backup/", TOPIC, SWEPT, "series = ID; lacks = records", "metadata/backup_restores.h")
+PRIVATE(FACTOR, "factor/", TOPIC, SWEPT, "follows = cluster", "controller/default_factor.h")
 PRIVATE(RECOVERY, "recovery", CLUSTER, KEPT, "GENERATION = EPOCH END-OFFSET HASH", "recovery/generation.h")
 
 PRIVATE(EVENT, "event/", NAME, KEPT,
@@ -31,8 +32,9 @@ PRIVATE(DEFAULTS, "defaults", CLUSTER, KEPT, "undo.ms = TIME", "controller/undo/
 PRIVATE(DELETED_TOPICS, "deleted.topics/", NUMBER, KEPT, "TOPIC-ID = OFFSET", "controller/deleted_topics.h")
 PRIVATE(DEMOTED, "demoted", CLUSTER, KEPT,
     "BROKER = STATE RESOURCE DIRECTORY-ID RELAPSES BROKER-EPOCH TOOK-MS USUAL-MS CAUGHT-UP-EPOCH", "metadata/demotion.h")
-PRIVATE(GROWING, "growing", CLUSTER, KEPT, "TOPIC-ID = NAME", "controller/moves/topic_growth.h")
-PRIVATE(DERIVED_CONFIGS, "derived-configs", CLUSTER, KEPT, "min.insync.replicas = VALUE", "controller/controller_min_isr.c")
+PRIVATE(GROWING, "growing", CLUSTER, KEPT, "TOPIC-ID = NAME", "controller/default_factor.h")
+PRIVATE(DERIVED_CONFIGS, "derived-configs", CLUSTER, KEPT,
+    "min.insync.replicas = VALUE; INTERNAL-TOPIC = VALUE", "controller/controller_min_isr.c")
 PRIVATE(TOPIC_DEFAULTS, "topic.defaults", CLUSTER, KEPT, "NAME = LINE", "metadata/cluster_defaults.h")
 PRIVATE(EDITED_DEFAULTS, "topic.defaults.edited/", NUMBER, KEPT, "NAME = LINE", "metadata/cluster_defaults.h")
 PRIVATE(RETAINED_DEFAULTS, "topic.defaults/", NUMBER, KEPT, "NAME = LINE", "metadata/cluster_defaults.h")

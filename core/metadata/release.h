@@ -19,7 +19,11 @@
 
 #define FEATURE_RELEASE "kraft.release"
 // Further pseudo-features. Unlike new fields, they pass through the controllers of every release.
-#define FEATURE_MIN_ISR "kraft.min.insync.replicas" // the value in the node's file
+// The first four have the value of that key as their maximum, if the node's file states it.
+#define FEATURE_MIN_ISR "kraft.min.insync.replicas"
+#define FEATURE_FACTOR "kraft.default.replication.factor"
+#define FEATURE_TRANSACTIONS_MIN_ISR "kraft.transaction.state.log.min.isr"
+#define FEATURE_SHARES_MIN_ISR "kraft.share.coordinator.state.topic.min.isr"
 #define FEATURE_SEPARATE "kraft.separate:" // a controller that is no broker; its broker.rack, if any, follows
 #define FEATURE_DEFAULT "kraft.default:"   // KEY=VALUE of a broker's file follows, if topics depend on it
 #define FEATURE_STORED_DEFAULTS "kraft.stored.defaults" // added by the controller; see cluster_defaults.h
@@ -80,6 +84,7 @@ enum capability {
     CAPABILITY_TIMELINE,        // an active controller records what changes; stock nodes lack it too
     CAPABILITY_SHARE_POSITIONS, // an undo keeps the positions of share groups; stock nodes lack it too
     CAPABILITY_TIER_CUTS,       // a failback lowers the remote end; stock nodes lack it too
+    CAPABILITY_DEFAULT_COPIES,  // replicas and minimum ISR follow the cluster; stock nodes lack it too
     CAPABILITY_COUNT
 };
 

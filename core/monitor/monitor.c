@@ -8,6 +8,7 @@
 #include "core/console/autopilot_view.h"
 #include "core/console/tables_timeline.h"
 #include "core/console/undo/entries_query.h"
+#include "core/metadata/min_isr.h"
 #include "core/metrics/exposition.h"
 #include "core/console/console_client.h"
 #include "core/console/day_query.h"
@@ -106,8 +107,10 @@ static void post(struct message message, void (*run)(struct node_task *t))
 static int32_t default_min_isr(const struct monitor *m)
 {
     struct config_chain chain =
-        image_configs(m->image, &m->config->values, m->config->id, CONFIG_RESOURCE_BROKER, SLICE_NULL);
-    return (int32_t)config_resolve_long(&chain, CONFIG_KIND_BROKER, MIN_ISR);
+        image_configs(m->image, &m->config->values, m->config->id, CONFIG_RESOURCE_TOPIC, SLICE_NULL);
+    if (chain.min_isr_by_factor && !config_is_set(&chain, CONFIG_KIND_TOPIC, MIN_ISR))
+        return MIN_ISR_BY_FACTOR;
+    return (int32_t)config_resolve_long(&chain, CONFIG_KIND_TOPIC, MIN_ISR);
 }
 
 int32_t monitor_min_isr(const struct monitor *m, const struct image_topic *t)

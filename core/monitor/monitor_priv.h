@@ -46,7 +46,7 @@ struct monitor {
 
     const struct image *image; // the newest; one reference
     mono_us image_changed;
-    int32_t min_isr;        // of topics that do not set their own
+    int32_t min_isr;        // of topics that do not set their own; may be MIN_ISR_BY_FACTOR
     log_offset committed;   // an offset that the quorum is known to have committed ...
     mono_us committed_seen; // ... since then. It moves on when `image` reaches it
 

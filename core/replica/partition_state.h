@@ -88,7 +88,7 @@ struct partition_state {
     int32_t pending_isr_count;
     struct replica_progress *others; // as leader: the other replicas; NULL where there are none
     int32_t others_count;
-    int32_t min_isr;                   // min.insync.replicas of the topic
+    int32_t min_isr;                   // min.insync.replicas of the topic, or MIN_ISR_BY_FACTOR
     int32_t uncounted;                 // replicas that do not count towards it (core/metadata/min_isr.h)
     uint32_t cuts;                     // how often the log was truncated or replaced; it may wrap
     struct ack_lease lease;            // for acks=1

@@ -305,7 +305,6 @@ static void fill_broker(struct server *s, uint64_t machine_bytes)
                                            .is_controller = c->is_controller,
                                            .auto_create_topics = c->auto_create_topics,
                                            .num_partitions = c->num_partitions,
-                                           .default_replication_factor = c->replication_factor,
                                            .fetch_max_bytes = c->fetch_max_bytes,
                                            .fetch_sessions_max = c->fetch_sessions_max,
                                            .request_partitions_max = c->request_partitions_max,
@@ -331,22 +330,23 @@ static void fill_controller(struct server *s)
     uint32_t grace_seconds = c->rebalance_check_seconds < BALANCE_GRACE_SECONDS ? c->rebalance_check_seconds
                                                                                 : BALANCE_GRACE_SECONDS;
     s->validator = config_view_validator(c);
-    s->controller_opts = (struct controller_opts){.id = c->id,
-                                                  .cluster_id = slice_str(s->cluster_id),
-                                                  .num_partitions = c->num_partitions,
-                                                  .replication_factor = c->replication_factor,
-                                                  .min_insync_replicas = c->min_insync_replicas,
-                                                  .unclean_election = c->unclean_election,
-                                                  .delete_topics = c->delete_topics,
-                                                  .has_object_store = s->opts.store != NULL,
-                                                  .session_timeout_ms = c->broker_session_ms,
-                                                  .balance_grace_ms = grace_seconds * 1000,
-                                                  .recovery_wait_ms = c->recovery_wait_ms,
-                                                  .local_broker = s->incarnation,
-                                                  .imbalance_limit = c->imbalance_percent / 100.0,
-                                                  .configs = s->validator,
-                                                  .authorizer = c->authorizer ? &s->authorizer : NULL,
-                                                  .own_logins = s->own_logins};
+    s->controller_opts = (struct controller_opts){
+        .id = c->id,
+        .cluster_id = slice_str(s->cluster_id),
+        .num_partitions = c->num_partitions,
+        .replication_factor = (int16_t)server_config_if_set(c, "default.replication.factor"),
+        .min_insync_replicas = server_config_if_set(c, "min.insync.replicas"),
+        .unclean_election = c->unclean_election,
+        .delete_topics = c->delete_topics,
+        .has_object_store = s->opts.store != NULL,
+        .session_timeout_ms = c->broker_session_ms,
+        .balance_grace_ms = grace_seconds * 1000,
+        .recovery_wait_ms = c->recovery_wait_ms,
+        .local_broker = s->incarnation,
+        .imbalance_limit = c->imbalance_percent / 100.0,
+        .configs = s->validator,
+        .authorizer = c->authorizer ? &s->authorizer : NULL,
+        .own_logins = s->own_logins};
 }
 
 static bool is_log_dir(const struct server_config *c, const char *dir)

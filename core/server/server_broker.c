@@ -671,11 +671,6 @@ static void watch_other_brokers(struct server *s)
         s->connection_watch = connection_watch_create(&o);
 }
 
-static int32_t if_set(const struct server_config *c, const char *key, int32_t value)
-{
-    return config_values_get(&c->values, key).len > 0 ? value : 0;
-}
-
 void server_broker_start(struct server *s)
 {
     const struct server_config *c = s->config;
@@ -726,10 +721,9 @@ void server_broker_start(struct server *s)
                                       .registered = on_registered,
                                       .incarnation = s->incarnation,
                                       .file = &c->values,
-                                      .min_isr = c->min_insync_replicas,
-                                      .num_partitions = if_set(c, "num.partitions", c->num_partitions),
+                                      .num_partitions = server_config_if_set(c, "num.partitions"),
                                       .replication_factor =
-                                          if_set(c, "default.replication.factor", c->replication_factor),
+                                          server_config_if_set(c, "default.replication.factor"),
                                       .controlled_shutdown = c->controlled_shutdown,
                                       .may_unfence = may_unfence,
                                       .list_missed = server_failover_missed,

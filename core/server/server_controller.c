@@ -151,7 +151,7 @@ static void register_controller(struct server *s)
                                              .log = s->log,
                                              .channel = s->registrations,
                                              .id = s->config->id,
-                                             .min_isr = s->config->min_insync_replicas,
+                                             .file = &s->config->values,
                                              .is_separate = !s->config->is_broker,
                                              .rack = s->config->rack,
                                              .endpoint = &s->controller_endpoint};

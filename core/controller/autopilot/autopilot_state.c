@@ -100,10 +100,10 @@ bool autopilot_next_replaced(const struct image *img, int32_t *cursor, node_id *
 const char *autopilot_goal_name(enum autopilot_goal goal)
 {
     static const char *const names[AUTOPILOT_GOALS] = {
-        [AUTOPILOT_NO_GOAL] = "nothing",         [AUTOPILOT_REPLACE] = "replace lost replicas",
-        [AUTOPILOT_RELIEVE] = "relieve disks",   [AUTOPILOT_RETURN] = "give replicas back",
-        [AUTOPILOT_RACKS] = "spread over racks", [AUTOPILOT_FILL] = "fill brokers",
-        [AUTOPILOT_TRAFFIC] = "even out traffic"};
+        [AUTOPILOT_NO_GOAL] = "nothing",          [AUTOPILOT_REPLACE] = "replace lost replicas",
+        [AUTOPILOT_RELIEVE] = "relieve disks",    [AUTOPILOT_RETURN] = "give replicas back",
+        [AUTOPILOT_RACKS] = "spread over racks",  [AUTOPILOT_FILL] = "fill brokers",
+        [AUTOPILOT_TRAFFIC] = "even out traffic", [AUTOPILOT_GROW] = "add replicas"};
     return names[goal];
 }
 
@@ -113,7 +113,7 @@ enum autopilot_goal autopilot_goal_of(struct slice plan_goal)
         return AUTOPILOT_NO_GOAL;
     size_t prefix = sizeof AUTOPILOT_GOAL_PREFIX - 1;
     struct slice name = slice_of(plan_goal.data + prefix, plan_goal.len - prefix);
-    enum autopilot_goal goal = AUTOPILOT_TRAFFIC;
+    enum autopilot_goal goal = AUTOPILOT_GOALS - 1;
     while (goal > AUTOPILOT_NO_GOAL && !slice_equal_str(name, autopilot_goal_name(goal)))
         goal--;
     return goal;

@@ -31,22 +31,32 @@ enum autopilot_action {
     AUTOPILOT_CONFIRM
 };
 
-// In the order in which they are pursued. The numbers are stored with the moves of a plan.
+// In the order in which they are pursued, except for the last. The numbers are stored with the moves of a
+// plan.
 enum autopilot_goal {
     AUTOPILOT_NO_GOAL, // of a move: it is an operator's
     AUTOPILOT_REPLACE,
     AUTOPILOT_RELIEVE,
     AUTOPILOT_RETURN,
     AUTOPILOT_RACKS,
-    AUTOPILOT_FILL, // this one and the next need the mode balance
+    AUTOPILOT_FILL,
     AUTOPILOT_TRAFFIC,
+    AUTOPILOT_GROW,
     AUTOPILOT_GOALS
 };
 
 // The moves of these goals cannot wait, so they join any plan. The others are optional.
 static inline bool autopilot_goal_heals(enum autopilot_goal goal)
 {
-    return goal == AUTOPILOT_REPLACE || goal == AUTOPILOT_RELIEVE;
+    return goal == AUTOPILOT_REPLACE || goal == AUTOPILOT_RELIEVE || goal == AUTOPILOT_GROW;
+}
+
+// The first mode in which the goal is acted on.
+static inline enum autopilot_mode autopilot_goal_mode(enum autopilot_goal goal)
+{
+    if (goal == AUTOPILOT_GROW)
+        return AUTOPILOT_ADVISE;
+    return goal >= AUTOPILOT_FILL ? AUTOPILOT_BALANCE : AUTOPILOT_HEAL;
 }
 
 static inline const char *autopilot_mode_name(int mode)

@@ -3,6 +3,7 @@
 // copies.
 #include "core/controller/mirror/controller_copies.h"
 
+#include "core/controller/default_factor.h"
 #include "core/controller/mirror/controller_mirrors.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/moves/drain.h"
@@ -27,7 +28,7 @@ int16_t copies__replication_factor(const struct controller *c, int16_t setting, 
     for (const struct image_broker *b = NULL; factor < source && (b = image_broker_next(c->image, b));)
         if (!drain__why_closed(c->image, b->id))
             factor++;
-    return (int16_t)(factor > c->opts->replication_factor ? factor : -1);
+    return (int16_t)(factor > default_factor_of(c, SLICE_LIT("")) ? factor : -1);
 }
 
 void copies__count_skip(struct controller *c, const struct kp_commit_mirror_request_report *report,

@@ -3,6 +3,7 @@
 #include "core/controller/best_log.h"
 #include "core/controller/broker_load.h"
 #include "core/controller/controller_defaults.h"
+#include "core/controller/default_factor.h"
 #include "core/controller/moves/drain.h"
 #include "core/controller/loss/lost_logs.h"
 #include "core/controller/moves/move_room.h"
@@ -115,7 +116,9 @@ static void describe_topic(struct controller *c, const struct image_topic *t, br
 {
     struct kp_describe_replicas_response_topic out = {.name = arena_dup_slice(c->arena, topic_name(t)),
                                                       .topic_id = topic_id(t),
-                                                      .min_insync_replicas = controller__min_isr(c, t)};
+                                                      .follows_cluster =
+                                                          topic_follows_cluster(c->image, topic_id(t))};
+    int32_t configured = controller__min_isr(c, t);
     out.partitions = arena_alloc(c->arena, (size_t)topic_partition_count(t) * sizeof *out.partitions + 1);
     for (partition_id i = 0; i < topic_partition_count(t); i++) {
         const struct image_partition *p = topic_partition(t, i);
@@ -124,6 +127,8 @@ static void describe_topic(struct controller *c, const struct image_topic *t, br
         out.partitions[out.partitions_count] =
             (struct kp_describe_replicas_response_partition){.partition_index = i};
         describe_partition(c, t, &out.partitions[out.partitions_count++]);
+        int32_t asked = min_isr_asked(configured, p->replicas_count - min_isr_uncounted_of(c->image, p));
+        out.min_insync_replicas = asked > out.min_insync_replicas ? asked : out.min_insync_replicas;
     }
     if (out.partitions_count > 0)
         response->topics[response->topics_count++] = out;

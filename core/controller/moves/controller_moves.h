@@ -61,8 +61,5 @@ void controller_describe_replicas(struct controller *c, const struct kp_describe
 // value.
 bool controller_plan_active(const struct image *img);
 void controller_step_plan(struct controller *c, uint32_t *cursor, struct record_list *records);
-// The same for internal topics that wait for more brokers (topic_growth.h).
-bool controller_topics_growing(const struct image *img);
-void controller_grow_topics(struct controller *c, struct record_list *records);
 
 #endif

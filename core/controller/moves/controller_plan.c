@@ -7,11 +7,11 @@
 // plan is then computed again on the replicas that this leaves.
 #include "core/controller/autopilot/autopilot_state.h"
 #include "core/controller/controller_defaults.h"
+#include "core/controller/default_factor.h"
 #include "core/controller/moves/drain.h"
 #include "core/controller/moves/intent.h"
 #include "core/controller/moves/plan_runner.h"
 #include "core/controller/moves/reassignment.h"
-#include "core/controller/moves/topic_growth.h"
 #include "core/protocol/gen/alter_move_plan_request.h"
 #include "core/protocol/gen/alter_move_plan_response.h"
 
@@ -130,12 +130,33 @@ static bool goal_known(struct controller *c, const request *in)
     return !slice_is_null(private_state_get(c->image, PRIVATE_PLAN_GOALS, in->goal));
 }
 
+static bool sets_factor(const request *in)
+{
+    struct slice goal = in->goal;
+    return private_state_take_prefix(&goal, SLICE_LIT(MOVE_GOAL_FACTOR));
+}
+
 // Whether the operator has named the replicas, rather than left them to the planner of kraft-admin.
 static bool names_replicas(const request *in)
 {
-    size_t length = sizeof MOVE_GOAL_FACTOR - 1;
-    bool sets_factor = in->goal.len >= length && memcmp(in->goal.data, MOVE_GOAL_FACTOR, length) == 0;
-    return in->brokers_count <= 0 && !sets_factor && !slice_equal_str(in->goal, MOVE_GOAL_REBALANCE);
+    return in->brokers_count <= 0 && !sets_factor(in) && !slice_equal_str(in->goal, MOVE_GOAL_REBALANCE);
+}
+
+// A factor that the topic has already needs no move, and is the operator's choice all the same. The goal ends
+// with the topic's name. A drain that takes replicas away chooses nothing.
+static void note_chosen_factors(struct controller *c, const request *in, struct plan_moves moves,
+                                struct record_list *records)
+{
+    struct slice rest = in->goal, word = SLICE_NULL;
+    while (sets_factor(in) && rest.len > 0)
+        word = private_state_take_word(&rest);
+    const struct image_topic *t = word.len > 0 ? image_topic_named(c->image, word) : NULL;
+    if (t)
+        default_factor_stop(c->image, topic_id(t), records);
+    struct uuid last = UUID_ZERO;
+    for (const struct plan_move *m = moves.items; names_replicas(in) && m < moves.items + moves.count; m++)
+        if (m->from.count != m->to.count && !uuid_equal(m->topic, last))
+            default_factor_stop(c->image, last = m->topic, records);
 }
 
 static struct refusal add_moves(struct plan_change *change, const request *in, struct plan_moves moves)
@@ -153,9 +174,6 @@ static struct refusal add_moves(struct plan_change *change, const request *in, s
     for (int32_t i = 0; i < moves.count; i++)
         intent_note_move(&intent, &moves.items[i], names_replicas(in));
     intent_end(&intent);
-    for (const struct plan_move *m = moves.items; m < moves.items + moves.count; m++)
-        if (m->from.count != m->to.count && (m == moves.items || !uuid_equal(m->topic, m[-1].topic)))
-            topic_growth__stop(c->image, m->topic, change->records);
     return NO_REFUSAL;
 }
 
@@ -203,6 +221,8 @@ static struct refusal adopt(struct plan_change *change, const request *in, struc
     struct refusal no = check_current(c, p);
     if (no.code == KE_NONE && p->moves.count > 0)
         no = add_moves(change, in, p->moves);
+    if (no.code == KE_NONE)
+        note_chosen_factors(c, in, p->moves, change->records);
     for (int32_t i = 0; no.code == KE_NONE && i < p->drained.count; i++)
         if (image_broker(c->image, p->drained.ids[i]))
             drain__set_mark(c->image, p->drained.ids[i], true, change->records);
@@ -262,8 +282,8 @@ static struct refusal undrain(struct plan_change *change, const request *in)
 static void pause_autopilot(struct plan_change *change)
 {
     struct controller *c = change->c;
-    if (!plan_active(&change->plan) || autopilot_mode(c->image) == AUTOPILOT_ADVISE ||
-        autopilot_paused(c->image))
+    bool acts = autopilot_mode(c->image) != AUTOPILOT_ADVISE || autopilot_sole_goal(c->image);
+    if (!plan_active(&change->plan) || !acts || autopilot_paused(c->image))
         return;
     private_state_set(change->records, PRIVATE_AUTOPILOT, SLICE_LIT("paused"), SLICE_LIT("true"));
     autopilot_remember(c, "paused, because a plan was cancelled", change->records);

@@ -2,12 +2,12 @@
 // AlterPartitionReassignments and ListPartitionReassignments.
 #include "core/base/strbuf.h"
 #include "core/controller/controller_defaults.h"
+#include "core/controller/default_factor.h"
 #include "core/controller/moves/controller_moves.h"
 #include "core/controller/moves/drain.h"
 #include "core/controller/moves/intent.h"
 #include "core/controller/moves/move_room.h"
 #include "core/controller/moves/reassignment.h"
-#include "core/controller/moves/topic_growth.h"
 #include "core/protocol/gen/alter_partition_reassignments_request.h"
 #include "core/protocol/gen/alter_partition_reassignments_response.h"
 #include "core/protocol/gen/list_partition_reassignments_request.h"
@@ -135,7 +135,7 @@ static struct refusal alter(struct intent_change *intent, const struct image_top
     intent_note_move(intent, &move, true);
     if (in->replicas_count != p->replicas_count - p->removing_count &&
         records->count < CONTROLLER_RECORDS_MAX)
-        topic_growth__stop(c->image, topic_id(t), records);
+        default_factor_stop(c->image, topic_id(t), records);
     return no;
 }
 

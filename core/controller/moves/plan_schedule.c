@@ -12,6 +12,7 @@
 #include "core/controller/autopilot/autopilot_notes.h"
 #include "core/controller/moves/plan_runner.h"
 #include "core/controller/moves/reassignment.h"
+#include "core/metadata/min_isr.h"
 #include "core/metadata/release.h"
 
 #define RUNNING_MAX 256 // moves at a time in a lane and those before it; bounds the records of a step
@@ -236,8 +237,8 @@ static int32_t rank_of(struct step *s, const struct plan_move *m)
     if (!p)
         return 0;
     int32_t lane = (int32_t)lane_of(c, m, p) + (hmap_get_uuid(&s->stalled, m->topic) ? LANES : 0);
-    int32_t copies =
-        p->isr_count < controller__min_isr(c, image_topic(c->image, m->topic)) ? 0 : IMAGE_REPLICAS_MAX;
+    int32_t min_isr = min_isr_asked(controller__min_isr(c, image_topic(c->image, m->topic)), m->from.count);
+    int32_t copies = p->isr_count < min_isr ? 0 : IMAGE_REPLICAS_MAX;
     return lane * 2 * (IMAGE_REPLICAS_MAX + 1) + copies + p->isr_count;
 }
 

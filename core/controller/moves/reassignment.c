@@ -5,6 +5,7 @@
 #include "core/controller/loss/controller_losses.h"
 #include "core/controller/loss/lost_logs.h"
 #include "core/controller/moves/move_room.h"
+#include "core/metadata/min_isr.h"
 #include "core/metadata/release.h"
 
 struct slice reassignment__key(struct arena *arena, struct uuid topic, partition_id index)
@@ -60,7 +61,8 @@ static struct broker_list dropped_at_once(struct controller *c, const struct ima
         return broker_list_create(c->arena, 0);
     struct broker_list unwanted = broker_list_minus(c->arena, PARTITION_LIST(p, adding), target);
     int32_t in_sync = broker_list_missing(PARTITION_LIST(p, isr), unwanted);
-    if (in_sync >= controller__min_isr(c, t) || in_sync == p->replicas_count - unwanted.count)
+    if (in_sync >= min_isr_asked(controller__min_isr(c, t), p->replicas_count) ||
+        in_sync == p->replicas_count - unwanted.count)
         return unwanted;
     unwanted = broker_list_minus(c->arena, unwanted, PARTITION_LIST(p, isr));
     unwanted = broker_list_minus(c->arena, unwanted, PARTITION_LIST(p, elr));

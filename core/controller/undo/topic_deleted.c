@@ -3,6 +3,7 @@
 #include "core/controller/undo/topic_deleted.h"
 
 #include "core/base/strbuf.h"
+#include "core/controller/default_factor.h"
 #include "core/controller/undo/positions.h"
 #include "core/controller/undo/topic_undo.h"
 #include "core/controller/loss/lost_logs.h"
@@ -92,6 +93,8 @@ static const char *store_details(struct controller *c, const struct event *e, co
     if (topic_origin_find(c->image, topic_id(t), &origin))
         event_set_detail(records, e->id, DELETED_ORIGIN_KEY,
                          slice_str(arena_printf(c->arena, "%lld", (long long)origin.event)));
+    if (topic_follows_cluster(c->image, topic_id(t)))
+        event_set_detail(records, e->id, KEPT_FOLLOWS_KEY, SLICE_LIT("cluster"));
     topic_deleted_store_configs(c->image, e, records);
     positions_include_share_groups(records, c->image, e, e->time);
     bool fits = kept_partitions_store(records, c->image, e->id, partitions, count);

@@ -2,6 +2,7 @@
 // Creates the topic of an undo, and follows the reports of its keepers.
 #include "core/controller/undo/topic_undo.h"
 
+#include "core/controller/default_factor.h"
 #include "core/controller/moves/drain.h"
 #include "core/controller/undo/positions.h"
 #include "core/controller/undo/removal.h"
@@ -255,6 +256,9 @@ struct refusal topic_undo_begin(struct controller *c, const struct event *e, con
     char text[UUID_TEXT_BYTES];
     uuid_format(id, text);
     topic_origin_store(records, id, origin);
+    if (topic_follows_cluster(c->image, e->topic_id) ||
+        !slice_is_null(event_detail(c->image, e->id, KEPT_FOLLOWS_KEY)))
+        default_factor_follow(id, records);
     event_set_detail(records, e->id, KEPT_NEW_KEY,
                      slice_str(arena_printf(c->arena, "%s %.*s", text, SLICE_ARG(name))));
     event_set_state(records, *e, EVENT_UNDOING);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Queues the steps of the move plan, of growing internal topics and of the switches of mirrors.
+// Queues the steps of the move plan and of the switches of mirrors.
 #include "core/controller/mirror/controller_mirrors.h"
 #include "core/controller/moves/controller_moves.h"
 #include "core/server/active/controller_node_priv.h"
@@ -11,7 +11,6 @@ struct step {
     log_offset offset;       // of the image that it saw
 };
 
-// Topics do not grow while a plan runs: that would invalidate its moves.
 static void decide(struct controller_op *op, struct controller *c, struct record_list *records)
 {
     struct step *step = (struct step *)op;
@@ -21,8 +20,6 @@ static void decide(struct controller_op *op, struct controller *c, struct record
         controller_step_mirrors(c, records);
     else if (step->of_plan)
         controller_step_plan(c, &op->node->mover_cursor, records);
-    else
-        controller_grow_topics(c, records);
     step->records = records->count;
     step->offset = image_offset(c->image);
 }
@@ -46,7 +43,7 @@ void controller_node_move_replicas(struct controller_node *cn)
 {
     static const struct controller_op_type type = {.name = "move replicas", .decide = decide, .reply = reply};
     if (cn->state != CONTROLLER_SERVING || cn->stopping || cn->mover_queued ||
-        !(controller_plan_active(cn->committed) || controller_topics_growing(cn->committed) ||
+        !(controller_plan_active(cn->committed) ||
           controller_mirrors_are_due(cn->committed, node_wall(cn->opts.node))))
         return;
     cn->mover_queued = true;

@@ -18,7 +18,7 @@ struct controller_registration_opts {
     struct node_loop *loop;                 // controller loop
     struct log_sink *log;                   // may be NULL
     struct controller_channel *channel;     // on that loop; outlives this
-    int32_t min_isr;                        // min.insync.replicas of this node's file
+    const struct config_values *file;       // this node's; may be NULL
     node_id id;                             // node.id
     bool is_separate;                       // this node is no broker
     const char *rack;                       // broker.rack; may be NULL; constant

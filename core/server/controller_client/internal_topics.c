@@ -9,7 +9,7 @@
 #include "core/server/broker/broker.h"
 
 #define CONFIGS_MAX 6
-#define FACTOR_GROWING (-1) // the controller uses the brokers there are and adds replicas as more join
+#define FACTOR_GROWING (-1) // the topic follows the cluster (core/controller/default_factor.h)
 
 static const struct internal_topic {
     const char *name;

@@ -42,7 +42,6 @@ struct broker_settings {
     bool is_controller;                   // the node has that role too
     bool auto_create_topics;              // auto.create.topics.enable
     int32_t num_partitions;               // num.partitions
-    int16_t default_replication_factor;   // default.replication.factor
     int32_t fetch_max_bytes;              // fetch.max.bytes
     int32_t fetch_sessions_max;           // max.incremental.fetch.session.cache.slots
     int32_t request_partitions_max;       // max.request.partition.size.limit

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "core/metadata/cluster_defaults.h"
+#include "core/metadata/min_isr.h"
 
 static struct slice get_entry(const void *data, struct slice key)
 {
@@ -28,6 +29,16 @@ static struct config_layer layer_of(const struct image_config *c)
     return c ? (struct config_layer){get_entry, c} : (struct config_layer){NULL, NULL};
 }
 
+// A config has one value for the topic, so its first partition speaks for all. A topic that does not exist
+// yet is taken to get a replica on each broker.
+static const char *min_isr_by_factor(const struct image *image, struct slice name)
+{
+    const struct image_topic *t = name.len > 0 ? image_topic_named(image, name) : NULL;
+    const struct image_partition *p = t ? topic_partition(t, 0) : NULL;
+    int32_t replicas = p ? p->replicas_count - p->adding_count : image_broker_count(image);
+    return min_isr_asked(MIN_ISR_BY_FACTOR, replicas) > 1 ? "2" : "1";
+}
+
 struct config_chain image_configs(const struct image *image, const struct config_values *file, node_id id,
                                   int8_t type, struct slice name)
 {
@@ -47,5 +58,7 @@ struct config_chain image_configs(const struct image *image, const struct config
     }
     if (type != CONFIG_RESOURCE_BROKER)
         chain.resource = layer_of(image_config(image, type, name));
+    if (type == CONFIG_RESOURCE_TOPIC && min_isr_goes_by_factor(image))
+        chain.min_isr_by_factor = min_isr_by_factor(image, name);
     return chain;
 }

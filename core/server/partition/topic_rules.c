@@ -10,7 +10,9 @@
 #include "core/metadata/backup_restores.h"
 #include "core/metadata/delta.h"
 #include "core/metadata/image.h"
+#include "core/metadata/min_isr.h"
 #include "core/metadata/mirror/mirrors.h"
+#include "core/metadata/private_state.h"
 #include "core/metadata/topic_name.h"
 #include "core/server/partition/broker_env.h"
 #include "core/server/partition/image_configs.h"
@@ -121,6 +123,9 @@ bool topic_rules_inherit_change(const struct image_delta *delta, const struct de
 {
     char own[16];
     (void)snprintf(own, sizeof own, "%d", self);
+    struct private_section section;
+    if (private_section_parse(PRIVATE_DERIVED_CONFIGS, c->type, c->name, &section))
+        return !delta->from || min_isr_goes_by_factor(delta->from) != min_isr_goes_by_factor(delta->to);
     return c->type == CONFIG_RESOURCE_BROKER && (c->name.len == 0 || slice_equal_str(c->name, own)) &&
            (inherited_key_differs(c->after, delta->from) || inherited_key_differs(c->before, delta->to));
 }
@@ -173,7 +178,9 @@ struct topic_rules *topic_rules_make(const struct image *image, const struct bro
         log.retention_ms = log.retention_bytes = -1;
     r->log = log_config_new(&log);
     r->tier.enabled = r->tier.enabled && !topic_name_is_internal(topic);
-    r->min_isr = c.min_insync_replicas;
+    bool by_factor =
+        chain.min_isr_by_factor && !config_is_set(&chain, CONFIG_KIND_TOPIC, "min.insync.replicas");
+    r->min_isr = by_factor ? MIN_ISR_BY_FACTOR : c.min_insync_replicas;
     r->throttled_leaders = throttled(image, topic, "leader.replication.throttled.replicas", s->id);
     r->throttled_followers = throttled(image, topic, "follower.replication.throttled.replicas", s->id);
     r->batches =

@@ -18,7 +18,7 @@ struct topic_rules {
     struct log_config *log; // what the log needs; one reference
     struct validate_rules
         batches;     // what is asked of a produced batch; `now` and `zstd_allowed` are set per request
-    int32_t min_isr; // min.insync.replicas
+    int32_t min_isr; // min.insync.replicas, or MIN_ISR_BY_FACTOR
     struct throttled_partitions throttled_leaders;   // on this broker
     struct throttled_partitions throttled_followers; // on this broker
     struct tier_config tier;                         // says nothing of whether there is a store or a head

@@ -139,7 +139,8 @@ static void raise_min_isr(struct applying *a, const struct delta_partition *d)
 {
     struct uuid id = topic_id(d->topic);
     struct partition *p = replica_manager_find(a->m, &id, d->index);
-    if (p != NULL && rules_for(a, d->topic)->min_isr > p->rules->min_isr) { // only this thread sets the rules
+    // Only this thread sets the rules.
+    if (p != NULL && min_isr_exceeds(rules_for(a, d->topic)->min_isr, p->rules->min_isr)) {
         step_begin(a, p->dir);
         partition_set_rules(p, a->rules, node_wall(a->m->env->node), &a->wl);
         (void)step_end(a);

@@ -388,7 +388,7 @@ static const struct args_option list_options[] = {
 static const struct args_option create_options[] = {
     {"topic", "NAME", "the topic (required); repeatable"},
     {"partitions", "N", "number of partitions (default: num.partitions)"},
-    {"replication-factor", "N", "replicas per partition (default: default.replication.factor)"},
+    {"replication-factor", "N", "replicas per partition (default: one for each broker, up to 3)"},
     {"replica-assignment", "LIST", "the brokers of each partition, such as 1:2,2:3"},
     {"config", "KEY=VALUE", "set a topic config; repeatable"},
     {"if-not-exists", NULL, "succeed if the topic already exists"},

@@ -15,7 +15,6 @@
 #define FOLLOWER_RATE "follower.replication.throttled.rate"
 #define LEADER_REPLICAS "leader.replication.throttled.replicas"
 #define FOLLOWER_REPLICAS "follower.replication.throttled.replicas"
-#define OFFSETS "__consumer_offsets"
 #define assert_config(k, type, name, key, value)                                                             \
     assert_true(slice_equal_str(                                                                             \
         image_config_value((k)->img, CONFIG_RESOURCE_##type, slice_str(name), slice_str(key)), value))
@@ -332,49 +331,6 @@ static void a_plan_of_many_chunks_runs_to_its_end(void **state)
     assert_int_equal(image_config_each(k->img, is_leftover, NULL), 0);
 }
 
-// Creates the offsets topic while only broker 1 is up.
-static void create_offsets_alone(struct cluster *k, int16_t factor)
-{
-    for (broker_id id = 2; id <= 5; id++)
-        unregister(k, id);
-    assert_int_equal(cluster_create(k, OFFSETS, 1, factor), KE_NONE);
-}
-
-static int replicas_after_joining(struct cluster *k, broker_id id)
-{
-    cluster_brokers(k, id, id);
-    controller_grow_topics(cluster_op(k), &k->records);
-    cluster_commit(k);
-    return cluster_part(k, OFFSETS, 0)->replicas_count;
-}
-
-static void an_internal_topic_grows_to_three_replicas(void **state)
-{
-    struct cluster *k = *state;
-    create_offsets_alone(k, -1);
-    assert_int_equal(replicas_after_joining(k, 2), 2);
-    assert_int_equal(replicas_after_joining(k, 3), 3);
-    assert_int_equal(replicas_after_joining(k, 4), 3);
-    assert_false(controller_topics_growing(k->img));
-}
-
-static void an_internal_topic_keeps_the_factor_it_was_created_with(void **state)
-{
-    create_offsets_alone(*state, 1);
-    assert_int_equal(replicas_after_joining(*state, 2), 1);
-}
-
-static void an_internal_topic_keeps_a_factor_that_was_set_later(void **state)
-{
-    struct cluster *k = *state;
-    create_offsets_alone(k, -1);
-    replicas_after_joining(k, 2);
-    catch_up(k, OFFSETS);
-    reassign(k, OFFSETS, ON(1), true);
-    cluster_verify(k, OFFSETS);
-    assert_int_equal(replicas_after_joining(k, 3), 1);
-}
-
 TEST_GROUP("move_plan")
 {
     const struct CMUnitTest tests[] = {
@@ -391,9 +347,6 @@ TEST_GROUP("move_plan")
         moves_test(a_drained_broker_gets_no_replicas_until_it_is_undrained),
         moves_test(unregistering_ends_the_drain_mark_but_not_the_moves),
         moves_test(a_plan_of_many_chunks_runs_to_its_end),
-        moves_test(an_internal_topic_grows_to_three_replicas),
-        moves_test(an_internal_topic_keeps_the_factor_it_was_created_with),
-        moves_test(an_internal_topic_keeps_a_factor_that_was_set_later),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -165,7 +165,6 @@ static void start_broker(void *data)
                                                   .log_dirs_count = f->dirs_count,
                                                   .auto_create_topics = true,
                                                   .num_partitions = 1,
-                                                  .default_replication_factor = 1,
                                                   .fetch_max_bytes = 57671680,
                                                   .fetch_sessions_max = 100,
                                                   .request_partitions_max = 2000,
