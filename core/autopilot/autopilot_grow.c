@@ -36,7 +36,7 @@ static enum skip why_skipped(const struct model_partition *p)
 }
 
 // Offers up to `step` more replicas for each partition. The planner may also give such a partition another
-// preferred leader, or the first broker would go on leading them all. Returns whether one lacked the room.
+// preferred leader, or the first broker would go on leading them all. Returns whether one lacked room.
 static bool offer_replicas(struct model *m, int32_t step, struct skipped *skipped)
 {
     bool plans = false;

@@ -32,6 +32,12 @@
 #define INTERNAL_MIN_ISR 2 // Kafka's default of the internal topics' keys
 #define FOLLOW_RECORDS_MAX 6
 
+static const struct internal_minimum {
+    const char *topic, *feature;
+} internal_minimums[] = {{TOPIC_TRANSACTION_STATE, FEATURE_TRANSACTIONS_MIN_ISR},
+                         {TOPIC_SHARE_GROUP_STATE, FEATURE_SHARES_MIN_ISR}};
+#define INTERNAL_MINIMUMS (sizeof internal_minimums / sizeof *internal_minimums)
+
 static struct slice cluster_value(const struct image *img)
 {
     return image_config_value(img, CONFIG_RESOURCE_BROKER, ALL, MIN_ISR);
@@ -142,7 +148,9 @@ static void follow_without_elr(struct controller *c, struct record_list *records
 {
     struct slice now = cluster_value(c->image);
     bool is_own = has_copy_of(c->image, now);
-    int32_t wanted = or_default(c->image, chosen_by_brokers(c->image, FEATURE_MIN_ISR));
+    int32_t wanted = chosen_by_brokers(c->image, FEATURE_MIN_ISR);
+    if (wanted == 0) // the controllers' files can still choose 1, which the leaders apply by themselves
+        wanted = wanted_with_elr(c) == 1 ? 1 : or_default(c->image, 0);
     if ((is_own || slice_is_null(now)) &&
         (wanted == MIN_ISR_BY_FACTOR || a_broker_has_less(c->image, wanted))) {
         write_derived(c, wanted, records);
@@ -170,6 +178,16 @@ static bool is_from_a_file(const struct image *img, const char *feature, struct 
             return true;
     }
     return false;
+}
+
+// The file may be edited before the next tick, and its former value would then pass for an operator's.
+void controller__note_created_min_isr(struct controller *c, struct slice topic, struct slice value,
+                                      struct record_list *records)
+{
+    for (size_t i = 0; i < INTERNAL_MINIMUMS; i++)
+        if (slice_equal_str(topic, internal_minimums[i].topic) &&
+            is_from_a_file(c->image, internal_minimums[i].feature, value))
+            private_state_set(records, PRIVATE_DERIVED_CONFIGS, topic, value);
 }
 
 // Where no key is set at all, the topic has no value, so that its minimum goes by its factor too.
@@ -207,9 +225,8 @@ void controller_follow_min_isr(struct controller *c, struct record_list *records
         follow_with_elr(c, records);
     else
         follow_without_elr(c, records);
-    if (records->count == first) { // else they follow at the next tick
-        follow_internal(c, SLICE_LIT(TOPIC_TRANSACTION_STATE), FEATURE_TRANSACTIONS_MIN_ISR, records);
-        follow_internal(c, SLICE_LIT(TOPIC_SHARE_GROUP_STATE), FEATURE_SHARES_MIN_ISR, records);
-    }
+    bool is_settled = records->count == first; // else the internal topics follow at the next tick
+    for (size_t i = 0; is_settled && i < INTERNAL_MINIMUMS; i++)
+        follow_internal(c, slice_str(internal_minimums[i].topic), internal_minimums[i].feature, records);
     (void)elr_follow_configs(c, first, records); // if that refuses, a later tick tries again
 }

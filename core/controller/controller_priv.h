@@ -49,6 +49,9 @@ int32_t controller__parse_count(struct slice text, int32_t otherwise);
 void controller__establish_min_isr(struct controller *c, struct record_list *records);
 // At activation: a value that Apache Kafka's controllers have set stays, like an operator's.
 void controller__keep_kafkas_min_isr(struct controller *c, struct record_list *records);
+// A topic is created with this value of its own. That of an internal topic will follow the files.
+void controller__note_created_min_isr(struct controller *c, struct slice topic, struct slice value,
+                                      struct record_list *records);
 // An operator gives the cluster a value. If that is 1, it would otherwise pass for the controller's own.
 void controller__note_operators_min_isr(struct controller *c, struct record_list *records);
 // Whether a set of names (or ids) has this one already; adds it. `set` is an initialised HMAP_SLICE map.

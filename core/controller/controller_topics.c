@@ -221,6 +221,8 @@ static struct refusal topic_records(struct controller *c, const creatable_topic 
         config->resource_name = in->name;
         config->name = configs[i].key;
         config->value = config_stored_value(CONFIG_KIND_TOPIC, configs[i].key, configs[i].value, c->arena);
+        if (slice_equal_str(config->name, "min.insync.replicas"))
+            controller__note_created_min_isr(c, in->name, config->value, records);
     }
     for (int32_t i = 0; i < placed->count; i++)
         if (!controller__add_partition(c, records, id, i,

@@ -299,12 +299,51 @@ def test_bad_arguments_are_explained(cluster):
     assert max(key for key, _, _ in kraft.api_versions(brokers[1].port)) < 1000  # Kraft's own keys stay hidden
 
 
-def test_the_offsets_topic_grows_as_brokers_join(cluster):
-    brokers = replicated.start(cluster, brokers=1)
-    run(brokers, 'topics create --topic __consumer_offsets --partitions 6')
-    for count in 2, 3:
-        add_broker(cluster, brokers)
-        kraft.wait_for('grown topic', lambda n=count: list(column(brokers, 'in_sync').values()) == [6] * n, 30, 0.1)
+def test_topics_without_a_named_factor_follow_the_cluster_up_and_down(cluster):
+    brokers = replicated.start(cluster, brokers=1, extra={'kraft.autopilot.interval.ms': 300})
+    for topic in '__consumer_offsets', 'events', 'named-later':
+        run(brokers, f'topics create --topic {topic} --partitions 3')
+    run(brokers, 'topics create --topic named --replication-factor 1')
+    run(brokers, 'topics alter --topic named-later --replication-factor 1')
+
+    def wait_for_factor(count):
+        expected = {'__consumer_offsets': {count}, 'events': {count}, 'named': {1}, 'named-later': {1}}
+        kraft.wait_for(f'{count} replicas in sync', lambda: expected == {
+            topic: {len(p.isr) for p in replicated.partitions(brokers[11], topic)} for topic in expected}, 60, 0.1)
+
+    def minimum():
+        rows = ask(brokers, 'configs describe --topic events --all')
+        return next(row['value'] for row in rows if row['key'] == 'min.insync.replicas')
+
+    with Load(brokers) as load:
+        for count in 2, 3:
+            add_broker(cluster, brokers)
+            wait_for_factor(count)
+            load.wait_for_more()
+            assert minimum() == ('2' if count == 3 else '1')
+        assert '2 topics will have only 2 replicas' in run(brokers, 'brokers drain --broker 13 --wait').stderr
+        wait_for_factor(2)
+        assert minimum() == '1'
+        run(brokers, 'brokers undrain --broker 13')
+        wait_for_factor(3)
+        load.wait_for_more()
+    load.assert_nothing_lost()
+
+
+def test_one_of_three_replicas_acknowledges_nothing_unless_somebody_asks_for_that(cluster):
+    brokers = replicated.start(cluster)
+    brokers.create_topic('events', [[11, 12, 13]])
+    brokers.create_topic('pair', [[11, 12]])
+    brokers.create_topic('asked', [[11, 12, 13]], {'min.insync.replicas': '1'})
+    brokers[12].stop()
+    brokers.produce('events', wire.batch([b'two']))
+    brokers[13].stop()
+    for topic in 'pair', 'asked':
+        brokers.produce(topic, wire.batch([b'one']))
+    brokers.wait_isr('events', [11])
+    assert '(min.insync.replicas 2)' in run(brokers, 'partitions explain --topic events --partition 0', check=False).stdout
+    with wire.Client(brokers[11].port) as client:
+        assert client.produce('events', wire.batch([b'one']), 0, -1)[0] == 19  # NOT_ENOUGH_REPLICAS
 
 
 @pytest.mark.slow

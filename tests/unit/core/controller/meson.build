@@ -26,6 +26,7 @@ groups = [
   'move_plan',
   'partition_invariant',
   'partitions',
+  'default_copies',
   'defaults',
   'planner',
   'protected_topics',
