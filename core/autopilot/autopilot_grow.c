@@ -79,8 +79,8 @@ void autopilot__grow(struct model *m)
         autopilot__reset_planner(m);
         (void)offer_replicas(m, 1, &skipped);
     }
-    struct errmsg why;
-    if (m->offers_count > 0 && !release_cluster_can(m->d->image, CAPABILITY_DEFAULT_COPIES, &why)) {
+    struct errmsg why; // a migration from Kafka calls for nobody
+    if (m->offers_count > 0 && !release_cluster_can(m->d->image, CAPABILITY_AUTOPILOT_NOTES, &why)) {
         autopilot__wait(m, "upgrade", false, "%s", why.text);
         m->offers_count = 0;
     }

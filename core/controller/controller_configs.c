@@ -338,7 +338,7 @@ static struct refusal check_min_isr(struct controller *c, int8_t type, struct sl
         return controller__refuse(c, KE_INVALID_CONFIG,
                                   "With eligible.leader.replicas.version 1, " MIN_ISR
                                   " cannot differ between brokers: set it for the cluster or a topic.");
-    if (type == CONFIG_RESOURCE_BROKER && slice_is_null(new_value))
+    if (type == CONFIG_RESOURCE_BROKER && slice_is_null(new_value) && !controller__min_isr_may_be_unset(c))
         return controller__refuse(c, KE_INVALID_CONFIG,
                                   "With eligible.leader.replicas.version 1, the cluster's " MIN_ISR
                                   " can be changed but not deleted.");
@@ -413,9 +413,8 @@ static struct refusal alter(struct controller *c, int8_t type, struct slice name
         return no;
     uint32_t before = records->count;
     write_difference(records, type, name, now, &next);
-    if (type == CONFIG_RESOURCE_BROKER && name.len == 0 &&
-        !slice_is_null(value_of(&next, SLICE_LIT(MIN_ISR))))
-        controller__note_operators_min_isr(c, records);
+    if (type == CONFIG_RESOURCE_BROKER && name.len == 0)
+        controller__note_operators_min_isr(c, value_of(&next, SLICE_LIT(MIN_ISR)), records);
     if (records->count > CONTROLLER_RECORDS_MAX)
         no = too_many(c);
     else if (protection)

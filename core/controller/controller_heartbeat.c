@@ -168,17 +168,22 @@ static void fence_failed(struct controller *c, const struct image_broker *b, enu
         (void)fence(c, b, reason, records);
 }
 
-// The broker's own min.insync.replicas takes effect before it leads anything.
-static void unfence(struct controller *c, const struct image_broker *b, struct record_list *records)
+// The broker's own min.insync.replicas takes effect before it leads anything. An older broker would commit
+// without the eligible replicas that a minimum by factor keeps, so it waits if that could not be ended yet.
+static bool unfence(struct controller *c, const struct image_broker *b, struct record_list *records)
 {
     struct stage stage;
     controller__stage_begin(c, &stage, records);
     controller_follow_min_isr(c, records);
     controller__staged(c, &stage, records);
-    autopilot_note_return(c, b->id, records);
-    change_record(c, b, records)->fenced = -1;
-    controller__elect_leaderless(c, b->id, records);
+    bool may_lead = release_broker_can(b, CAPABILITY_DEFAULT_COPIES) || !min_isr_goes_by_factor(c->image);
+    if (may_lead) {
+        autopilot_note_return(c, b->id, records);
+        change_record(c, b, records)->fenced = -1;
+        controller__elect_leaderless(c, b->id, records);
+    }
     controller__stage_end(c, &stage);
+    return may_lead;
 }
 
 static enum state enter(struct controller *c, const struct image_broker *b, enum state next,
@@ -187,7 +192,8 @@ static enum state enter(struct controller *c, const struct image_broker *b, enum
     switch (next) {
     case UNFENCED:
         demotions_note_unfencing(c, b);
-        unfence(c, b, records);
+        if (!unfence(c, b, records))
+            return state_of(b);
         session->unfenced = c->now;
         break;
     case CONTROLLED_SHUTDOWN:

@@ -98,7 +98,7 @@ static void write_derived(struct controller *c, int32_t value, struct record_lis
     if (by_factor ? !slice_is_null(now) : controller__parse_count(now, 0) != value)
         config_record_add(records, CONFIG_RESOURCE_BROKER, ALL, MIN_ISR,
                           by_factor ? SLICE_NULL : text_of(c, value));
-    if (value != (min_isr_goes_by_factor(c->image) ? MIN_ISR_BY_FACTOR : derived_value(c->image)))
+    if (value != (has_copy_of(c->image, BY_FACTOR) ? MIN_ISR_BY_FACTOR : derived_value(c->image)))
         private_state_set(records, PRIVATE_DERIVED_CONFIGS, MIN_ISR,
                           by_factor ? BY_FACTOR : text_of(c, value));
 }
@@ -137,10 +137,19 @@ void controller__keep_kafkas_min_isr(struct controller *c, struct record_list *r
         private_state_set(records, PRIVATE_DERIVED_CONFIGS, MIN_ISR, NO_MATCH);
 }
 
-void controller__note_operators_min_isr(struct controller *c, struct record_list *records)
+bool controller__min_isr_may_be_unset(const struct controller *c)
 {
-    if (min_isr_goes_by_factor(c->image))
+    return wanted_with_elr(c) == MIN_ISR_BY_FACTOR;
+}
+
+void controller__note_operators_min_isr(struct controller *c, struct slice value, struct record_list *records)
+{
+    if (slice_equal(value, cluster_value(c->image)))
+        return;
+    if (!slice_is_null(value) && has_copy_of(c->image, BY_FACTOR))
         private_state_set(records, PRIVATE_DERIVED_CONFIGS, MIN_ISR, NO_MATCH);
+    else if (slice_is_null(value) && controller__min_isr_may_be_unset(c))
+        private_state_set(records, PRIVATE_DERIVED_CONFIGS, MIN_ISR, BY_FACTOR);
 }
 
 // A copy that outlasted the controller's own value would let an equal one of an operator pass for it.
@@ -208,7 +217,7 @@ static void follow_internal(struct controller *c, struct slice topic, const char
     if (!is_own || !(slice_is_null(now) || release_cluster_can(img, CAPABILITY_DEFAULT_COPIES, NULL)))
         return;
     int32_t chosen = chosen_by_brokers(img, feature);
-    bool by_factor = chosen == 0 && min_isr_goes_by_factor(img) && slice_is_null(cluster_value(img));
+    bool by_factor = chosen == 0 && min_isr_goes_by_factor(img);
     struct slice wanted = by_factor ? SLICE_NULL : text_of(c, chosen > 0 ? chosen : INTERNAL_MIN_ISR);
     if (!slice_equal(now, wanted))
         config_record_add(records, CONFIG_RESOURCE_TOPIC, topic, MIN_ISR, wanted);

@@ -52,8 +52,11 @@ void controller__keep_kafkas_min_isr(struct controller *c, struct record_list *r
 // A topic is created with this value of its own. That of an internal topic will follow the files.
 void controller__note_created_min_isr(struct controller *c, struct slice topic, struct slice value,
                                       struct record_list *records);
-// An operator gives the cluster a value. If that is 1, it would otherwise pass for the controller's own.
-void controller__note_operators_min_isr(struct controller *c, struct record_list *records);
+// Whether the minimum would go by the factor if the cluster had no value.
+bool controller__min_isr_may_be_unset(const struct controller *c);
+// An operator sets or deletes the cluster's value. A 1 would otherwise pass for the controller's own.
+void controller__note_operators_min_isr(struct controller *c, struct slice value,
+                                        struct record_list *records);
 // Whether a set of names (or ids) has this one already; adds it. `set` is an initialised HMAP_SLICE map.
 bool controller__seen(struct hmap *set, struct slice name);
 

@@ -15,6 +15,7 @@
 #include "core/protocol/gen/delete_topics_response.h"
 #include "core/metadata/mirror/mirrors.h"
 #include "core/metadata/topic_name.h"
+#include "core/protocol/kraft_tags.h"
 
 #define SOURCE_DEFAULT 5 // the ConfigSource of a built-in value
 
@@ -215,6 +216,8 @@ static struct refusal topic_records(struct controller *c, const creatable_topic 
     struct kp_topic_record *topic = &record_list_add(records, METADATA_TOPIC, 0)->body.topic;
     topic->name = in->name;
     topic->topic_id = id;
+    if (in->replication_factor == -1 && in->assignments_count <= 0 && default_factor_named(c, in->name) == 0)
+        kp_tag_add_flag(&topic->unknown_tags, KP_TAG_DEFAULT_FACTOR, c->arena);
     for (int32_t i = 0; i < in->configs_count; i++) {
         struct kp_config_record *config = &record_list_add(records, METADATA_CONFIG, 0)->body.config;
         config->resource_type = CONFIG_RESOURCE_TOPIC;
@@ -302,8 +305,6 @@ void controller_create_topics(struct controller *c, const struct kp_create_topic
             (void)controller__seen(&twice, in->topics[i].name);
     hmap_clear(&names);
     bool excessive = too_much(c, in);
-    struct uuid *following = arena_alloc(c->arena, (size_t)count * sizeof *following + 1);
-    int32_t following_count = 0;
     for (int32_t i = 0; i < count; i++) {
         const creatable_topic *topic = &in->topics[i];
         if (controller__seen(&names, topic->name))
@@ -324,13 +325,7 @@ void controller_create_topics(struct controller *c, const struct kp_create_topic
             no = create_topic(c, topic, &shapes, may_describe_configs, result, records);
         result->error_code = (int16_t)no.code;
         result->error_message = no.text;
-        if (no.code == KE_NONE && topic->replication_factor == -1 && topic->assignments_count <= 0 &&
-            default_factor_named(c, topic->name) == 0)
-            following[following_count++] = result->topic_id;
     }
-    for (int32_t i = 0; i < following_count;
-         i++) // last, so that they do not count towards the request's limit
-        default_factor_follow(following[i], records);
     out->throttle_time_ms = c->mutations.throttle_ms;
     hmap_fini(&names);
     hmap_fini(&twice);

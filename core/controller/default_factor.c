@@ -8,7 +8,7 @@
 #include "core/metadata/release.h"
 #include "core/metadata/topic_name.h"
 
-#define FOLLOWS SLICE_LIT("follows")
+#define NAMED SLICE_LIT("named")
 
 static struct private_section section_of(struct uuid topic)
 {
@@ -17,7 +17,9 @@ static struct private_section section_of(struct uuid topic)
 
 static bool is_marked(const struct image *img, struct uuid topic)
 {
-    return !slice_is_null(private_section_get(img, section_of(topic), FOLLOWS));
+    const struct image_topic *t = image_topic(img, topic);
+    return t && topic_began_with_default_factor(t) &&
+           slice_is_null(private_section_get(img, section_of(topic), NAMED));
 }
 
 static bool is_listed(const struct image *img, struct uuid topic, char key[UUID_TEXT_BYTES])
@@ -36,6 +38,9 @@ int32_t default_factor_named(const struct controller *c, struct slice topic)
 {
     if (topic_name_is_internal(topic))
         return 0;
+    // Older nodes do not tell what their files have, and would pass for files without the key.
+    if (c->opts->replication_factor > 0 && !release_cluster_can(c->image, CAPABILITY_DEFAULT_COPIES, NULL))
+        return c->opts->replication_factor;
     return file_counts_choice(
         file_counts_of_brokers(c->image, FEATURE_FACTOR),
         file_counts_of_controllers(c->image, FEATURE_FACTOR, c->opts->replication_factor), FULL_FACTOR);
@@ -53,16 +58,11 @@ int32_t default_factor_of(const struct controller *c, struct slice topic)
     return factor > 1 && release_cluster_can(c->image, CAPABILITY_REPLICATION, NULL) ? factor : 1;
 }
 
-void default_factor_follow(struct uuid topic, struct record_list *records)
-{
-    private_section_set(records, section_of(topic), FOLLOWS, SLICE_LIT("cluster"));
-}
-
 void default_factor_stop(const struct image *img, struct uuid topic, struct record_list *records)
 {
     char key[UUID_TEXT_BYTES];
     if (is_marked(img, topic))
-        private_section_set(records, section_of(topic), FOLLOWS, SLICE_NULL);
+        private_section_set(records, section_of(topic), NAMED, SLICE_LIT("true"));
     if (is_listed(img, topic, key))
         private_state_set(records, PRIVATE_GROWING, slice_str(key), SLICE_NULL);
 }

@@ -3,9 +3,12 @@
 //
 // Such a topic *follows the cluster*. It starts with one replica for each broker, up to FULL_FACTOR, gains
 // the others as brokers join (core/autopilot/autopilot_grow.c), and gives some up when a drain leaves too few
-// brokers. It stops following once an operator names a factor. The mark is a private section:
+// brokers. It stops following once an operator names a factor.
 //
-//   factor/TOPIC-ID   follows = cluster
+// Most topics are such, so the mark is KP_TAG_DEFAULT_FACTOR in the topic's own record, which costs a request
+// no further record and a walk over the configs no further step. Two private sections complete it:
+//
+//   factor/TOPIC-ID   named = true, once an operator has named a factor for a topic with the mark
 //   growing           TOPIC-ID = NAME, as which 0.7.0 and earlier stored the mark of an internal topic
 #ifndef KRAFT_CONTROLLER_DEFAULT_FACTOR_H
 #define KRAFT_CONTROLLER_DEFAULT_FACTOR_H
@@ -22,7 +25,6 @@ int32_t default_factor_named(const struct controller *c, struct slice topic);
 // The factor of a topic that is created without one.
 int32_t default_factor_of(const struct controller *c, struct slice topic);
 
-void default_factor_follow(struct uuid topic, struct record_list *records);
 // Appends a record if the topic follows the cluster.
 void default_factor_stop(const struct image *img, struct uuid topic, struct record_list *records);
 

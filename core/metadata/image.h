@@ -193,6 +193,7 @@ int64_t image_partition_count(const struct image *img); // over all topics
 
 struct uuid topic_id(const struct image_topic *t);
 struct slice topic_name(const struct image_topic *t); // lives as long as the topic
+bool topic_began_with_default_factor(const struct image_topic *t);
 int32_t topic_partition_count(const struct image_topic *t);
 // NULL where there is none. Indexes run from 0 to topic_partition_count() - 1, whatever a sane controller
 // wrote.

@@ -221,6 +221,7 @@ struct topic_info *topic_info__create(struct slice name, struct uuid id, uint64_
     atomic_init(&info->refs, 1);
     info->ordinal = ordinal;
     info->id = id;
+    info->default_factor = false;
     info->name = pack_slice(&p, name);
     return info;
 }
@@ -267,6 +268,11 @@ void topic__unref(void *object)
 struct uuid topic_id(const struct image_topic *t)
 {
     return t->info->id;
+}
+
+bool topic_began_with_default_factor(const struct image_topic *t)
+{
+    return t->info->default_factor;
 }
 
 struct slice topic_name(const struct image_topic *t)

@@ -17,11 +17,12 @@
 
 // What never changes in a topic's life.
 struct topic_info {
-    atomic_uint refs;  // topics and maps that share it
-    uint64_t ordinal;  // number in this image's line of descent, in order of creation; never used again, not
-                       // in any record
-    struct uuid id;    // topic id
-    struct slice name; // lies behind the struct
+    atomic_uint refs; // topics and maps that share it
+    uint64_t ordinal; // number in this image's line of descent, in order of creation; never used again, not
+                      // in any record
+    struct uuid id;   // topic id
+    bool default_factor; // KP_TAG_DEFAULT_FACTOR
+    struct slice name;   // lies behind the struct
 };
 
 struct image_topic {

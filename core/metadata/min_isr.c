@@ -11,7 +11,8 @@
 bool min_isr_goes_by_factor(const struct image *image)
 {
     return slice_equal_str(private_state_get(image, PRIVATE_DERIVED_CONFIGS, MIN_ISR),
-                           MIN_ISR_BY_FACTOR_TEXT);
+                           MIN_ISR_BY_FACTOR_TEXT) &&
+           slice_is_null(image_config_value(image, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), MIN_ISR));
 }
 
 static bool read_value(const struct image *image, int8_t type, struct slice name, int32_t *out)

@@ -27,7 +27,7 @@ struct image;
 struct image_partition;
 struct image_topic;
 
-// Whether the controller has found that no file states a minimum, and that all nodes know this rule.
+// Whether the cluster has no value, because no file states one and all nodes know this rule.
 bool min_isr_goes_by_factor(const struct image *image);
 // The topic's own value, or else the cluster's, MIN_ISR_BY_FACTOR, or that of the caller's file.
 int32_t min_isr_configured(const struct image *image, const struct image_topic *t, int32_t file);

@@ -62,7 +62,7 @@ static const struct requirement capabilities[CAPABILITY_COUNT] = {
     [CAPABILITY_TIMELINE] = {RELEASE_0_6, false, "record changes", NULL, NULL},
     [CAPABILITY_SHARE_POSITIONS] = {RELEASE_0_7, false, "keep the positions of share groups", NULL, NULL},
     [CAPABILITY_TIER_CUTS] = {RELEASE_0_7, false, "cut a remote tier", NULL, NULL},
-    [CAPABILITY_DEFAULT_COPIES] = {RELEASE_0_8, false, "add replicas to a topic by itself", NULL, NULL},
+    [CAPABILITY_DEFAULT_COPIES] = {RELEASE_0_8, false, "tell the counts of replicas in its file", NULL, NULL},
 };
 
 // What the first release registers, in its order. Frozen: it does not follow feature_ranges().

@@ -84,7 +84,7 @@ enum capability {
     CAPABILITY_TIMELINE,        // an active controller records what changes; stock nodes lack it too
     CAPABILITY_SHARE_POSITIONS, // an undo keeps the positions of share groups; stock nodes lack it too
     CAPABILITY_TIER_CUTS,       // a failback lowers the remote end; stock nodes lack it too
-    CAPABILITY_DEFAULT_COPIES,  // replicas and minimum ISR follow the cluster; stock nodes lack it too
+    CAPABILITY_DEFAULT_COPIES,  // nodes tell their files' counts, and know MIN_ISR_BY_FACTOR; not stock nodes
     CAPABILITY_COUNT
 };
 

@@ -6,6 +6,7 @@
 #include "core/base/mem.h"
 #include "core/metadata/successor.h"
 #include "core/metadata/unclean_epoch.h"
+#include "core/protocol/kraft_tags.h"
 
 int replay__topic(struct image *img, const struct kp_topic_record *r, struct errmsg *msg)
 {
@@ -16,6 +17,7 @@ int replay__topic(struct image *img, const struct kp_topic_record *r, struct err
     if (image_topic_named(img, r->name))
         return err_set(msg, ERR_INVALID, "topic '" SLICE_FMT "' already exists", SLICE_ARG(r->name));
     struct topic_info *info = topic_info__create(r->name, r->topic_id, img->next_ordinal++);
+    info->default_factor = kp_tag_has(&r->unknown_tags, KP_TAG_DEFAULT_FACTOR);
     pmap_put(&img->topic_ids, image__ref(info));
     pmap_put(&img->topic_names, image__ref(info));
     imap_put(&img->topics, info->ordinal, topic__create(info));

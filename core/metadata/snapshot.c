@@ -15,6 +15,7 @@
 #include "core/metadata/metadata_version.h"
 #include "core/metadata/successor.h"
 #include "core/metadata/unclean_epoch.h"
+#include "core/protocol/kraft_tags.h"
 
 enum phase {
     PHASE_VERSION,
@@ -300,6 +301,8 @@ static bool next_topic(struct image_snapshot *s, struct arena *arena, struct met
             metadata_record_init(out, METADATA_TOPIC, 0);
             out->body.topic.name = info->name;
             out->body.topic.topic_id = info->id;
+            if (info->default_factor)
+                kp_tag_add_flag(&out->body.topic.unknown_tags, KP_TAG_DEFAULT_FACTOR, arena);
             s->inner = 1;
             return true;
         }

@@ -349,6 +349,8 @@ struct kp_scram_check kp_tag_get_scram_check(const struct kp_unknown_tags *tags)
 #define KP_TAG_CLEAN_ELECTION 10001
 // The same records: core/metadata/successor.h.
 #define KP_TAG_SUCCESSOR 10111
+// TopicRecord: a flag, if nobody has named the replication factor (core/controller/default_factor.h).
+#define KP_TAG_DEFAULT_FACTOR 10000
 
 // DescribeLogDirs response, per directory: one byte, the percentage to which moves fill its disk.
 #define KP_TAG_FILL_PERCENT 10014

@@ -15,6 +15,7 @@
 #include "core/metadata/replay.h"
 #include "core/metadata/tier_heads.h"
 #include "core/metadata/topic_name.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/recovery/restored_drills.h"
 #include "core/recovery/undo/restored_events.h"
 
@@ -386,6 +387,8 @@ static int restore_topic(struct restore *r, const struct candidate *c)
     struct kp_topic_record *topic = &record_list_add(&r->records, METADATA_TOPIC, 0)->body.topic;
     topic->name = c->name;
     topic->topic_id = c->id;
+    if (c->old && topic_began_with_default_factor(c->old))
+        kp_tag_add_flag(&topic->unknown_tags, KP_TAG_DEFAULT_FACTOR, r->records.arena);
     if (c->old)
         restored_drills_promote(r->backup, c->old, &r->records, r->f->notes);
     else

@@ -12,6 +12,7 @@
 #include "core/protocol/gen/delete_topics_request.h"
 #include "core/protocol/gen/delete_topics_response.h"
 #include "core/protocol/gen/report_history_request.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/security/authorize.h"
 #include "core/security/topic_readers.h"
 
@@ -237,6 +238,9 @@ struct refusal topic_undo_begin(struct controller *c, const struct event *e, con
     struct kp_topic_record *created = &record_list_add(records, METADATA_TOPIC, 0)->body.topic;
     created->name = arena_dup_slice(c->arena, name);
     created->topic_id = id;
+    if (topic_follows_cluster(c->image, e->topic_id) ||
+        !slice_is_null(event_detail(c->image, e->id, KEPT_FOLLOWS_KEY)))
+        kp_tag_add_flag(&created->unknown_tags, KP_TAG_DEFAULT_FACTOR, c->arena);
     for (int32_t i = 0; i < topic->configs_count; i++)
         config_record_add(records, CONFIG_RESOURCE_TOPIC, name, topic->configs[i].key,
                           topic->configs[i].value);
@@ -256,9 +260,6 @@ struct refusal topic_undo_begin(struct controller *c, const struct event *e, con
     char text[UUID_TEXT_BYTES];
     uuid_format(id, text);
     topic_origin_store(records, id, origin);
-    if (topic_follows_cluster(c->image, e->topic_id) ||
-        !slice_is_null(event_detail(c->image, e->id, KEPT_FOLLOWS_KEY)))
-        default_factor_follow(id, records);
     event_set_detail(records, e->id, KEPT_NEW_KEY,
                      slice_str(arena_printf(c->arena, "%s %.*s", text, SLICE_ARG(name))));
     event_set_state(records, *e, EVENT_UNDOING);

@@ -7,6 +7,7 @@
 #include "core/base/hmap.h"
 #include "core/base/mem.h"
 #include "core/config/server_config.h"
+#include "core/metadata/release.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/create_topics_request.h"
 #include "core/protocol/gen/create_topics_response.h"
@@ -87,16 +88,18 @@ static bool is_set(const struct server_config *config, const char *key)
     return !slice_is_null(config_values_get(&config->values, key));
 }
 
-// The file of a broker that joins later often lacks the cluster's defaults, and the built-in ones would give
-// a topic a single replica. So the controller decides what the file leaves unset, as in Kafka. The internal
-// topics have keys of their own (KIP-590).
+// The file of a broker that joins later often lacks the cluster's defaults, or is a sample for a lone node.
+// So the controller decides what the file leaves unset, as in Kafka, and also the factor once it knows all
+// files. The internal topics have keys of their own (KIP-590).
 static void fill_topic(struct kp_create_topics_request_creatable_topic *t, const struct server_config *config,
                        const struct image *image, struct slice name, struct arena *arena)
 {
     kp_create_topics_request_creatable_topic_init(t);
     t->name = name;
     t->num_partitions = is_set(config, "num.partitions") ? config->num_partitions : -1;
-    t->replication_factor = is_set(config, "default.replication.factor") ? config->replication_factor : -1;
+    bool names_factor = is_set(config, "default.replication.factor") &&
+                        !release_cluster_can(image, CAPABILITY_DEFAULT_COPIES, NULL);
+    t->replication_factor = names_factor ? config->replication_factor : -1;
     internal_topic_configure(t, &config->values, image, arena);
 }
 

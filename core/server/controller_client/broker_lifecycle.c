@@ -176,13 +176,18 @@ static void registration_refused(struct broker_lifecycle *lc, int16_t error, str
     later(lc, RETRY_MS);
 }
 
-static void warn_if_differs(const struct broker_lifecycle *lc, const char *key, int32_t own, int32_t theirs)
+static void warn_if_defaults_differ(const struct broker_lifecycle *lc, struct kp_topic_defaults theirs)
 {
-    if (own > 0 && own != theirs)
+    int32_t partitions = lc->opts.num_partitions, factor = lc->opts.replication_factor;
+    if (partitions > 0 && partitions != theirs.num_partitions)
         log_warn(
             lc->opts.log, "config",
             "the controller's value differs, and this broker's applies only to automatically created topics",
-            "key=%s broker=%d controller=%d", key, own, theirs);
+            "key=num.partitions broker=%d controller=%d", partitions, theirs.num_partitions);
+    if (factor > 0 && factor != theirs.replication_factor)
+        log_warn(lc->opts.log, "config",
+                 "other nodes' files overrule this broker's value; give all files one value",
+                 "key=default.replication.factor broker=%d controller=%d", factor, theirs.replication_factor);
 }
 
 static enum channel_verdict registration_answer(struct channel_request *r, int err, const void *response,
@@ -197,11 +202,8 @@ static enum channel_verdict registration_answer(struct channel_request *r, int e
     if (error == KE_DUPLICATE_BROKER_REGISTRATION)
         (void)err_set(&taken, 0, SLICE_FMT, SLICE_ARG(kp_tag_get(&a->unknown_tags, KP_TAG_ID_TAKEN)));
     struct kp_topic_defaults defaults;
-    if (a && error == KE_NONE && kp_tag_get_topic_defaults(&a->unknown_tags, &defaults)) {
-        warn_if_differs(lc, "num.partitions", lc->opts.num_partitions, defaults.num_partitions);
-        warn_if_differs(lc, "default.replication.factor", lc->opts.replication_factor,
-                        defaults.replication_factor);
-    }
+    if (a && error == KE_NONE && kp_tag_get_topic_defaults(&a->unknown_tags, &defaults))
+        warn_if_defaults_differ(lc, defaults);
     if (error == KE_NOT_CONTROLLER)
         return CHANNEL_ELSEWHERE;
     lc->in_flight = false;

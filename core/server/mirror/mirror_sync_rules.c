@@ -5,6 +5,7 @@
 #include "core/config/check.h"
 #include "core/config/normalize.h"
 #include "core/metadata/acl_index.h"
+#include "core/metadata/min_isr.h"
 #include "core/metadata/mirror/mirror_configs.h"
 #include "core/metadata/topic_name.h"
 #include "core/security/acl.h"
@@ -104,8 +105,12 @@ struct sync_config_plan sync_config_plan(const struct mirror *m, const struct co
         SEEN_INHERITED, is_effective ? inherited_value(*local, key, source->name, arena) : SLICE_NULL);
     struct slice value =
         source->on_topic || is_effective ? config_normalize(key, source->value, arena) : SLICE_NULL;
-    if (is_min_isr && mirror_config_limit(value) > replicas)
-        value = slice_str(arena_printf(arena, "%d", replicas > 1 ? replicas : 1));
+    // The source's default of 2 must not become a flat 2 that stops a copy with two replicas.
+    bool by_factor =
+        is_min_isr && !source->on_topic && local->min_isr_by_factor && mirror_config_limit(value) <= 2;
+    int32_t most = by_factor ? min_isr_asked(MIN_ISR_BY_FACTOR, replicas) : replicas;
+    if (is_min_isr && mirror_config_limit(value) > most)
+        value = slice_str(arena_printf(arena, "%d", most > 1 ? most : 1));
     struct sync_config_plan plan = {
         .change = SYNC_KEEP,
         .now = {seen_as(source->on_topic ? SEEN_OWN : SEEN_INHERITED, value),

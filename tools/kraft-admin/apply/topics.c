@@ -322,8 +322,10 @@ static void compare_configs_and_order(struct apply *p, const struct topic *t, co
     json_decref(own);
 }
 
+// A topic that `follows` the cluster must be told even the factor that it has, or it would grow, and the next
+// run would take those replicas away again.
 static void compare_topic(struct apply *p, const struct topic *t, const listed_topic *now,
-                          const json_t *configs)
+                          const json_t *configs, bool follows)
 {
     struct admin *a = p->a;
     struct apply_step step = {.request = t, .validates = true};
@@ -348,14 +350,21 @@ static void compare_topic(struct apply *p, const struct topic *t, const listed_t
             apply_add_step(p, step);
         }
     }
-    if (!t->factor || t->factor == factor_of(now) || !p->assesses) // no comparison can verify the step below
+    if (!t->factor || (t->factor == factor_of(now) && !follows) ||
+        !p->assesses) // no comparison can verify the step below
         return;
     bool needed; // false while earlier moves are on their way to this factor
     step.send = send_factor;
     step.unverifiable = true;
     step.place = document_get(t->map, "replicationFactor")->place;
     apply_locate(p, step.place);
-    if (apply_check(p, moves_start_factor(a, t->name, t->factor, true, &needed)) && needed) {
+    if (!apply_check(p, moves_start_factor(a, t->name, t->factor, true, &needed)))
+        return;
+    if (!needed && follows) {
+        apply_add_change(p, "change", "topic", t->name,
+                         arena_printf(&a->arena, "replicationFactor: follows the cluster -> %d", t->factor));
+        apply_add_step(p, step);
+    } else if (needed) {
         apply_add_change(
             p, "change", "topic", t->name,
             arena_printf(&a->arena, "replicationFactor: %s -> %d, moved in the background",
@@ -401,7 +410,7 @@ static void plan_topics(struct apply *p, void *entries, size_t count)
     struct kp_metadata_response r;
     if (!apply_check_result(p, list_topics(p->a, &r)))
         return;
-    json_t *shapes = json_object(), *configs = json_object();
+    json_t *shapes = json_object(), *configs = json_object(), *following = NULL;
     const struct topic *all = entries;
     for (size_t i = 0; i < count; i++)
         if (compares_configs(p, &all[i]) && find_listed(&r, all[i].name))
@@ -410,12 +419,15 @@ static void plan_topics(struct apply *p, void *entries, size_t count)
     for (struct topic *t = entries; count-- > 0 && p->status != ADMIN_UNREACHABLE; t++) {
         const listed_topic *now = find_listed(&r, t->name);
         apply_fit_topic(p, t, &r, now ? most_replicas(now) : 0);
+        if (now && t->factor && !following)
+            following = topics_following_cluster(p->a);
         if (now)
-            compare_topic(p, t, now, configs);
+            compare_topic(p, t, now, configs, json_object_get(following, t->name));
         else if (!t->put_off)
             plan_creation(p, t, shapes);
     }
     json_decref(shapes);
+    json_decref(following);
     json_decref(configs);
     json_t *pruned = json_array();
     for (int32_t i = 0; p->prune[APPLY_TOPICS] && i < r.topics_count; i++) {
@@ -465,6 +477,7 @@ static int export_topics(struct admin *a, json_t *entries)
     if (status != ADMIN_OK)
         return status;
     json_t *all = json_object(), *moves = topic_moves_read_for(a, &r);
+    json_t *following = topics_following_cluster(a);
     topic_moves_warn_if_unknown(a, moves);
     for (int32_t i = 0; i < r.topics_count; i++)
         if (!r.topics[i].is_internal)
@@ -485,13 +498,14 @@ static int export_topics(struct admin *a, json_t *entries)
             json_object_set_new(configs, key, typed_value(json_string_value(value)));
         }
         json_decref(own);
-        int32_t factor = final_factor_of(t, moves);
+        int32_t factor = json_object_get(following, apply_string(a, t->name)) ? 0 : final_factor_of(t, moves);
         json_array_append_new(entries, json_pack("{s:o, s:i, s:o*, s:o*}", "name", admin_text(t->name),
                                                  "partitions", t->partitions_count, "replicationFactor",
                                                  factor ? json_integer(factor) : NULL, "configs", configs));
     }
     json_decref(all);
     json_decref(moves);
+    json_decref(following);
     return status;
 }
 

@@ -6,7 +6,9 @@
 // continues a restore, from any machine.
 #include "core/config/check.h"
 #include "core/config/tier_config.h"
+#include "core/controller/default_factor.h"
 #include "core/metadata/backup_restores.h"
+#include "core/metadata/min_isr.h"
 #include "core/protocol/gen/restore_backup_request.h"
 #include "core/protocol/gen/restore_backup_response.h"
 #include "tools/kraft-admin/backup/restore.h"
@@ -76,10 +78,27 @@ static json_t *configs_for(const struct restore *r, const struct series *s)
     return configs;
 }
 
+static bool follows_cluster(const struct job *j)
+{
+    return j->r->replication_factor <= 0 && j->run.series->follows_cluster;
+}
+
+// For a topic that follows the cluster, the most that it will have.
 static int16_t factor_of(const struct job *j)
 {
+    if (follows_cluster(j))
+        return FULL_FACTOR;
     return (int16_t)(j->r->replication_factor > 0 ? j->r->replication_factor
                                                   : j->run.series->replication_factor);
+}
+
+// A minimum that went by the former factor must not be frozen. A lone node's 1 would let one of three
+// replicas acknowledge alone, and a 2 would stop two replicas whenever one is down.
+static bool keeps_min_isr(const struct job *j, int64_t former)
+{
+    int32_t was = j->run.series->replication_factor;
+    bool factor_changes = follows_cluster(j) || factor_of(j) != was;
+    return former <= factor_of(j) && !(factor_changes && former == min_isr_asked(MIN_ISR_BY_FACTOR, was));
 }
 
 // Those that apply to the topic: its own, and then `defaults`. The result is the caller's.
@@ -105,7 +124,7 @@ static void keep_defaults(const struct job *j, const json_t *effective)
             json_equal(value, json_object_get(effective, name)))
             continue;
         bool blocks =
-            strcmp(name, "min.insync.replicas") == 0 && live_topic_limit(defaults, name) > factor_of(j);
+            strcmp(name, "min.insync.replicas") == 0 && !keeps_min_isr(j, live_topic_limit(defaults, name));
         struct errmsg why;
         if (!blocks && config_check(key, slice_str(json_string_value(value)), &why) == 0)
             json_object_set(j->configs, name, value);
@@ -173,7 +192,7 @@ static void fill_request(const struct job *j, enum step step, struct kp_restore_
         .name = slice_str(j->run.topic.name),
         .series_id = s->id,
         .partitions = s->partitions_count,
-        .replication_factor = factor_of(j),
+        .replication_factor = (int16_t)(follows_cluster(j) ? -1 : factor_of(j)),
         .needs_no_fork = j->run.is_snapshot,
         .lacks_records = j->run.lacks_records,
         .validate_only = step == STEP_VALIDATE,

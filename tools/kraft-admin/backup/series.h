@@ -52,10 +52,11 @@ struct series {
     struct uuid topic_id; // zero if the cluster has no topic ids
     time_ms taken;        // the moment of its snapshot
     int16_t replication_factor;
-    json_t *configs;  // those that are set on the topic
-    json_t *defaults; // the others that applied; NULL in a manifest of 0.5.0
-    json_t *groups;   // for each name an array of {partition, offset, metadata or share}
-    json_t *lists;    // the names of its file lists (file_list.h), the oldest first; may be NULL
+    bool follows_cluster; // nobody had named that factor
+    json_t *configs;      // those that are set on the topic
+    json_t *defaults;     // the others that applied; NULL in a manifest of 0.5.0
+    json_t *groups;       // for each name an array of {partition, offset, metadata or share}
+    json_t *lists;        // the names of its file lists (file_list.h), the oldest first; may be NULL
     struct series_partition *partitions;
     int32_t partitions_count;
 };

@@ -72,6 +72,8 @@ void series_encode(const struct series *s, struct strbuf *out)
                   topic_id, "taken_ms", (json_int_t)s->taken, "replication_factor", s->replication_factor,
                   "configs", s->configs, "defaults", s->defaults, "groups", s->groups);
     part_groups(head);
+    if (s->follows_cluster)
+        json_object_set_new(head, "follows_cluster", json_true());
     bool has_lists = json_array_size(s->lists) > 0;
     if (has_lists)
         json_object_set(head, "lists", s->lists);
@@ -203,6 +205,7 @@ static bool read_manifest(struct series *s, json_t *in, const json_t *lists)
     (void)json_object_update(groups, json_object_get(in, "share_groups"));
     s->taken = taken;
     s->replication_factor = (int16_t)factor;
+    s->follows_cluster = json_is_true(json_object_get(in, "follows_cluster"));
     s->configs = json_incref(configs);
     s->defaults = json_incref(json_object_get(in, "defaults"));
     s->groups = json_incref(groups);

@@ -86,21 +86,6 @@ static void set_room(struct draft *d, struct planner_broker *brokers)
     }
 }
 
-// A topic for which nobody has named a factor gives up the replicas for which a drain leaves no broker. One
-// that is only down is waited for. Returns 0 if the partition keeps its factor.
-static int32_t factor_after_drain(const struct inventory *inv, const struct planner_broker *brokers,
-                                  struct broker_list replicas)
-{
-    int32_t remaining = 0;
-    bool is_drained = false;
-    for (int32_t i = 0; i < inv->brokers_count && remaining < replicas.count; i++) {
-        bool holds = broker_list_has(replicas, brokers[i].id), drains = brokers[i].role == PLANNER_DRAINING;
-        is_drained |= holds && drains;
-        remaining += !drains && (holds || inv->brokers[i].info.accepts_replicas);
-    }
-    return is_drained && remaining < replicas.count ? remaining : 0;
-}
-
 // A partition that is being reassigned counts as having arrived.
 static struct admin_result make_input(struct draft *d)
 {
@@ -140,8 +125,6 @@ static struct admin_result make_input(struct draft *d)
         if (partitions[i].replicas.count == 0)
             return admin_failure(d->a, SLICE_FMT "-%d is being reassigned to no replicas; cancel that first",
                                  SLICE_ARG(p->topic->name), p->info->partition_index);
-        if (goal->factor == 0 && p->topic->follows_cluster)
-            partitions[i].factor = factor_after_drain(inv, brokers, partitions[i].replicas);
     }
     d->input = (struct planner_input){brokers, inv->brokers_count, partitions,
                                       count,   goal->scope,        goal->allow_fewer_racks};
@@ -458,7 +441,32 @@ static void warn_of_demoted_takers(const struct draft *d)
     }
 }
 
-static void warn_of_fewer_replicas(const struct draft *d)
+// A topic for which nobody has named a factor gives up the replicas for which a drain leaves no broker. One
+// that is only down is waited for. Returns 0 if the partition keeps its factor.
+static int32_t factor_after_drain(const struct inventory *inv, const struct planner_broker *brokers,
+                                  struct broker_list replicas)
+{
+    int32_t remaining = 0;
+    bool is_drained = false;
+    for (int32_t i = 0; i < inv->brokers_count && remaining < replicas.count; i++) {
+        bool holds = broker_list_has(replicas, brokers[i].id), drains = brokers[i].role == PLANNER_DRAINING;
+        is_drained |= holds && drains;
+        remaining += !drains && (holds || inv->brokers[i].info.accepts_replicas);
+    }
+    return is_drained && remaining < replicas.count ? remaining : 0;
+}
+
+static void lower_factors(struct draft *d)
+{
+    for (int32_t i = 0; d->goal->factor == 0 && i < d->input.partitions_count; i++) {
+        struct planner_partition *p = &d->input.partitions[i];
+        if (d->chosen[i].topic->follows_cluster)
+            p->factor = factor_after_drain(&d->inventory, d->input.brokers, p->replicas);
+    }
+}
+
+// Returns whether it has warned.
+static bool warn_of_fewer_replicas(const struct draft *d)
 {
     const topic_info *last = NULL;
     int32_t topics = 0, fewest = INT32_MAX;
@@ -475,6 +483,7 @@ static void warn_of_fewer_replicas(const struct draft *d)
         (void)admin_refused(
             d->a, "warning: too few brokers remain, so %s will have only %s until more brokers join",
             units_count(topics, "topic").text, units_count(fewest, "replica").text);
+    return topics > 0;
 }
 
 int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_move_plan_request *request,
@@ -490,6 +499,7 @@ int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_mo
         status = take_target(&d);
     if (status != ADMIN_OK)
         return status;
+    lower_factors(&d);
     request->partial = goal->target.count == 0 && !run_planner(&d);
     d.before = arena_zalloc(&a->arena, 2 * (size_t)d.inventory.brokers_count * sizeof *d.before + 1);
     d.after = d.before + d.inventory.brokers_count;
@@ -504,7 +514,9 @@ int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_mo
     if (!goal->min_isr_ordered && warn_of_write_pauses(&d) && !goal->dry_run && !min_isr_confirm_pause(a))
         return admin_refused(a, "no replica was moved");
     warn_of_demoted_takers(&d);
-    warn_of_fewer_replicas(&d);
+    if (warn_of_fewer_replicas(&d) && !goal->dry_run &&
+        !admin_confirm(a, "the other copies will be deleted."))
+        return admin_refused(a, "no replica was moved");
     status = forecast_disks(&d);
     report_brokers(&d, report);
     // A change of the factor is one step of a command that has asked already.

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The replicas and the minimum ISR of topics for which nobody has named them.
 #include "core/controller/default_factor.h"
-#include "core/controller/loss/controller_losses.h"
 #include "core/controller/undo/controller_history.h"
 #include "core/controller/undo/history.h"
 #include "core/metadata/min_isr.h"
@@ -128,12 +127,33 @@ static void a_low_default_factor_counts_once_all_brokers_state_it(void **state)
     assert_int_equal(factor_of(k, TOPIC_CONSUMER_OFFSETS), 3);
 }
 
-static void the_marks_do_not_count_towards_the_limit_of_a_request(void **state)
+static void the_mark_takes_no_record_and_outlasts_a_snapshot(void **state)
 {
     struct cluster *k = &((struct flight *)*state)->k;
     cluster_brokers(k, 1, 1);
-    assert_int_equal(cluster_create(k, "t", CONTROLLER_RECORDS_MAX - 1, -1), KE_NONE);
+    assert_int_equal(cluster_create(k, "t", 1, -1), KE_NONE);
+    assert_int_equal(k->records.count, 2);
+    (void)cluster_op(k);
+    struct image_snapshot *s = image_snapshot_create(k->img);
+    for (struct metadata_record r; image_snapshot_next(s, &k->arena, &r);)
+        *record_list_add(&k->records, r.type, r.version) = r;
+    struct image *before = k->img;
+    k->img = image_empty();
+    cluster_replay(k);
+    image_snapshot_free(s);
+    image_unref(before);
     assert_true(follows(k, "t"));
+}
+
+static void beside_an_older_node_the_controllers_file_names_the_factor(void **state)
+{
+    struct cluster *k = &((struct flight *)*state)->k;
+    k->opts.replication_factor = 2;
+    (void)cluster_op(k);
+    record_list_add(&k->records, METADATA_REGISTER_CONTROLLER, 0)->body.register_controller.controller_id = 9;
+    cluster_commit(k);
+    cluster_brokers(k, 1, 3);
+    assert_int_equal(default_factor_named(cluster_op(k), SLICE_LIT("t")), 2);
 }
 
 static void a_topic_gains_replicas_in_the_mode_advise_within_the_throttle(void **state)
@@ -230,11 +250,11 @@ static void cancelled_growth_waits_for_the_operator(void **state)
     assert_int_equal(count_with(f, 2), 4);
 }
 
-static void growth_waits_for_the_end_of_an_upgrade(void **state)
+static void growth_waits_for_the_end_of_a_migration(void **state)
 {
     struct flight *f = *state;
     flight_begin(f, AUTOPILOT_ADVISE, 1, 0, 2, -1);
-    start_with(&f->k, 2, FEATURE_RELEASE, RELEASE_0_7);
+    start_with(&f->k, 2, FEATURE_RELEASE, RELEASE_STOCK);
     f->brokers[2].capacity = 1000 * GB;
     fly(f, 5 * MINUTE);
     assert_int_equal(count_with(f, 1), 2);
@@ -258,16 +278,13 @@ static void a_topic_that_an_earlier_release_listed_as_growing_grows(void **state
     assert_int_equal(count_with(f, 2), 2);
 }
 
-static void the_mark_goes_with_its_topic_and_returns_with_an_undo(void **state)
+static void the_mark_returns_with_an_undo(void **state)
 {
     struct cluster *k = &((struct flight *)*state)->k;
     cluster_brokers(k, 1, 1);
     cluster_set_config(k, CONFIG_RESOURCE_BROKER, "", UNDO_TIME_KEY, "1000");
     assert_int_equal(cluster_create(k, "t", 1, -1), KE_NONE);
     delete_t(k);
-    (void)controller_sweep_losses(cluster_op(k), &k->records);
-    cluster_commit(k);
-    assert_false(private_state_next(k->img, PRIVATE_FACTOR, &(struct private_walk){0}));
     int32_t count = 0;
     const struct event *events = events_list(k->img, &k->arena, &count);
     struct kp_alter_history_request in = {.id = events[count - 1].id, .action = HISTORY_UNDO};
@@ -322,13 +339,11 @@ static void an_older_broker_ends_the_rule_and_the_elr_before_it_leads(void **sta
     assert_int_equal(minimum_of(k, "t"), 2);
 }
 
-static void an_operators_minimum_of_one_stays(void **state)
+// NULL deletes it.
+static void set_cluster_minimum(struct cluster *k, const char *value)
 {
-    struct cluster *k = &((struct flight *)*state)->k;
-    cluster_brokers(k, 1, 3);
-    assert_int_equal(cluster_create(k, "t", 1, -1), KE_NONE);
-    struct kp_incremental_alter_configs_request_alterable_config one = {.name = SLICE_LIT(MIN_ISR),
-                                                                        .value = SLICE_LIT("1")};
+    struct kp_incremental_alter_configs_request_alterable_config one = {
+        .name = SLICE_LIT(MIN_ISR), .value = slice_str(value), .config_operation = value ? 0 : 1};
     struct kp_incremental_alter_configs_request_alter_configs_resource all = {.resource_type =
                                                                                   CONFIG_RESOURCE_BROKER,
                                                                               .resource_name = SLICE_LIT(""),
@@ -341,7 +356,17 @@ static void an_operators_minimum_of_one_stays(void **state)
         &k->records);
     cluster_commit(k);
     tick(k);
+}
+
+static void an_operators_minimum_of_one_stays_until_it_is_deleted(void **state)
+{
+    struct cluster *k = &((struct flight *)*state)->k;
+    cluster_brokers(k, 1, 3);
+    assert_int_equal(cluster_create(k, "t", 1, -1), KE_NONE);
+    set_cluster_minimum(k, "1");
     assert_int_equal(minimum_of(k, "t"), 1);
+    set_cluster_minimum(k, NULL);
+    assert_int_equal(minimum_of(k, "t"), 2);
 }
 
 // As the first broker asks for it, whose file has the value of Kafka's sample.
@@ -402,7 +427,8 @@ TEST_GROUP("default_copies")
     const struct CMUnitTest tests[] = {
         T(a_new_topic_has_a_replica_on_each_registered_broker_up_to_three),
         T(a_low_default_factor_counts_once_all_brokers_state_it),
-        T(the_marks_do_not_count_towards_the_limit_of_a_request),
+        T(the_mark_takes_no_record_and_outlasts_a_snapshot),
+        T(beside_an_older_node_the_controllers_file_names_the_factor),
         T(a_topic_gains_replicas_in_the_mode_advise_within_the_throttle),
         T(a_topic_grows_only_as_far_as_there_is_room),
         T(advice_does_not_keep_a_topic_from_growing),
@@ -410,13 +436,13 @@ TEST_GROUP("default_copies")
         T(naming_the_factor_that_a_topic_has_ends_its_growth),
         T(a_reassignment_to_fewer_replicas_names_a_factor_too),
         T(cancelled_growth_waits_for_the_operator),
-        T(growth_waits_for_the_end_of_an_upgrade),
+        T(growth_waits_for_the_end_of_a_migration),
         T(a_topic_that_an_earlier_release_listed_as_growing_grows),
-        T(the_mark_goes_with_its_topic_and_returns_with_an_undo),
+        T(the_mark_returns_with_an_undo),
         T(three_replicas_have_a_minimum_of_two_with_and_without_the_elr),
         T(the_new_replica_of_a_move_does_not_raise_the_minimum),
         T(an_older_broker_ends_the_rule_and_the_elr_before_it_leads),
-        T(an_operators_minimum_of_one_stays),
+        T(an_operators_minimum_of_one_stays_until_it_is_deleted),
         T(the_minimum_of_an_internal_topic_follows_the_files),
         T(an_operators_minimum_of_an_internal_topic_stays),
         T(the_minimum_that_an_earlier_release_copied_from_a_file_follows_too),
