@@ -108,3 +108,13 @@ bool address_print(struct slice bytes, char out[ADDRESS_TEXT_BYTES])
     }
     return true;
 }
+
+bool address_is_loopback(struct slice host)
+{
+    static const uint8_t loopback_v6[16] = {[15] = 1};
+    uint8_t bytes[16];
+    size_t size = address_parse(host, bytes);
+    if (size == 0)
+        return slice_equal_str(host, "localhost");
+    return size == 4 ? bytes[0] == 127 : memcmp(bytes, loopback_v6, sizeof bytes) == 0;
+}

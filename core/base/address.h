@@ -11,5 +11,7 @@
 size_t address_parse(struct slice text, uint8_t out[16]);
 // Prints 4 or 16 bytes; IPv6 without compression of zeros. False: another length.
 bool address_print(struct slice bytes, char out[ADDRESS_TEXT_BYTES]);
+// Whether the host is localhost, or an address of the loopback interface.
+bool address_is_loopback(struct slice host);
 
 #endif

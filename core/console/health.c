@@ -97,6 +97,21 @@ static json_t *problems_json(const struct problems *list)
     return out;
 }
 
+json_t *health_survival(const struct view *v)
+{
+    const struct kp_describe_problems_response *r = v->round->problems.answer;
+    if (!r || r->survival_sentence.len == 0)
+        return json_null();
+    struct arena arena;
+    arena_init(&arena);
+    json_t *out = json_pack("{s:o}", "message", reply_string(r->survival_sentence));
+    for (int32_t i = 0; i < r->survival_count; i++)
+        json_object_set_new(out, arena_printf(&arena, SLICE_FMT, SLICE_ARG(r->survival[i].failure)),
+                            reply_string(r->survival[i].state));
+    arena_fini(&arena);
+    return out;
+}
+
 // Scripts read `problems`. The page prefers `problems_by_rack`, which exists while a rack is lost, and to
 // both `problems_by_node`, which exists while a dead node has caused further warnings.
 json_t *health_problems(const struct view *v)

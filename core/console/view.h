@@ -56,5 +56,6 @@ const replica_stats *view_partition(const struct view *v, const struct image_top
 bool view_is_unreachable(const struct view *v, const struct image_broker *b); // unfenced, but sent no report
 
 json_t *health_problems(const struct view *v); // the overview's lists of them, the worst first
+json_t *health_survival(const struct view *v); // JSON's null unless the active controller has told it
 
 #endif

@@ -47,10 +47,14 @@ struct finding {
     uint32_t details;   // that were offered
 };
 
+struct survival;
+
 // Start with only `arena` set, which holds everything.
 struct problems {
     struct arena *arena;
     struct finding *first; // the worst first
+    const struct survival
+        *survival; // of the same moment; NULL unless the active controller has made the list
 };
 
 // Counts one more case of a problem, and copies the subject. `detail_format` may be NULL.

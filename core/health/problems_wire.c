@@ -2,9 +2,23 @@
 // Writes and reads the findings of a DescribeProblems response.
 #include "core/health/problems_wire.h"
 
+#include "core/health/survival.h"
+
 #define FINDINGS_TAKEN_MAX 8192 // of one response; the worst come first
 
 typedef struct kp_describe_problems_response_problem wire_problem;
+
+static void write_survival(struct kp_describe_problems_response *out, const struct survival *s,
+                           struct arena *arena)
+{
+    out->survival_sentence = slice_str(s->sentence);
+    out->survival = arena_zalloc(arena, FAILURES * sizeof *out->survival);
+    out->survival_count = FAILURES;
+    for (enum failure failure = 0; failure < FAILURES; failure++) {
+        out->survival[failure].failure = slice_str(failure_name(failure));
+        out->survival[failure].state = slice_str(survival_state_name(s->states[failure]));
+    }
+}
 
 struct kp_describe_problems_response problems_to_response(const struct problems *list)
 {
@@ -26,6 +40,8 @@ struct kp_describe_problems_response problems_to_response(const struct problems 
                            .detail = slice_str(f->detail),
                            .sentence = slice_str(finding_sentence(f, list->arena)),
                            .next_step = slice_str(finding_next_step(f, list->arena))};
+    if (list->survival)
+        write_survival(&out, list->survival, list->arena);
     return out;
 }
 

@@ -28,8 +28,9 @@ function drawSummary() {
   const links = problems.map(problem => el('a', {href: `#${problem.table}`, title: `${problem.detail}\nNext: ${problem.next}`}, problem.message));
   const repairs = totals.repairs ? [el('a', {href: '#brokers'}, `Damage was repaired ${totals.repairs > 1 ? `${count(totals.repairs)} times` : 'once'}`)] : [];
   const others = links.slice(1).map(other => span('', 'Also: ', other));
-  if (worst) showHealth(worst.severity, links[0], `Next: ${worst.next}`, ...worst.command ? [command(worst.command)] : [], ...others);
-  else showHealth('good', 'The cluster is healthy', 'Every node is up and every replica is in sync.', ...repairs);
+  const survival = overview.survival ? [span('survival', `${overview.survival.message.replace(/^./, first => first.toUpperCase())}.`)] : [];
+  if (worst) showHealth(worst.severity, links[0], `Next: ${worst.next}`, ...worst.command ? [command(worst.command)] : [], ...survival, ...others);
+  else showHealth('good', 'The cluster is healthy', 'Every node is up and every replica is in sync.', ...survival, ...repairs);
   const total = (label, value, className = '') => el('div', {class: className}, el('dt', {}, label), el('dd', {}, value));
   const share = (label, part, whole) => total(label, `${part} / ${whole}`, part < whole ? 'warning' : '');
   patch(byId('totals'), [

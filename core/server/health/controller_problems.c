@@ -8,6 +8,7 @@
 #include "core/controller/security/lockout.h"
 #include "core/health/image_problems.h"
 #include "core/health/report_problems.h"
+#include "core/health/survival.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/recovery/founding.h"
 #include "core/security/audit.h"
@@ -38,8 +39,23 @@ static bool is_slow_itself(struct controller_node *cn)
             latency_track_is_slow(&latency->tracks[LATENCY_DEMOTED]) || demotion_has_fault(latency->state));
 }
 
-// Returns the voters.
-static struct broker_list examine_quorum(struct problems *list, struct controller_node *cn)
+// A voter whose port is closed is not reported as behind at once, but the quorum cannot count on it.
+static struct broker_list missing_voters(const struct problems *list,
+                                         const struct kp_describe_quorum_response_partition_data *q)
+{
+    struct broker_list missing = broker_list_create(list->arena, q->current_voters_count);
+    for (int32_t i = 0; i < q->current_voters_count; i++) {
+        const struct kp_describe_quorum_response_replica_state *v = &q->current_voters[i];
+        bool is_missing = v->replica_id != q->leader_id && kp_tag_has(&v->unknown_tags, KP_TAG_VOTER_AWAY);
+        for (const struct finding *f = list->first; f; f = f->next)
+            is_missing |= f->type == &problem_types[PROBLEM_VOTER_BEHIND] && f->subject.node == v->replica_id;
+        if (is_missing)
+            missing.ids[missing.count++] = v->replica_id;
+    }
+    return missing;
+}
+
+static struct survival_voters examine_quorum(struct problems *list, struct controller_node *cn)
 {
     struct quorum_description *d = arena_alloc(list->arena, sizeof *d);
     quorum_describe(controller_node_quorum(cn), d);
@@ -62,7 +78,7 @@ static struct broker_list examine_quorum(struct problems *list, struct controlle
             v->last_caught_up_timestamp = elected;
     }
     problems_of_quorum(list, &state, now, d->term >= FOUNDING_TERM_JUMP);
-    return voters_of_quorum(&state, list->arena);
+    return (struct survival_voters){voters_of_quorum(&state, list->arena), missing_voters(list, &state)};
 }
 
 static void examine_membership(struct problems *list, struct controller_node *cn)
@@ -160,7 +176,7 @@ void problems_of_controller_itself(struct problems *list, struct controller_node
 struct cluster_state {
     const struct controller_opts *opts;
     const struct image *image; // one reference; NULL unless this is the active controller
-    struct broker_list voters;
+    struct survival_voters voters;
     bool serving;
 };
 
@@ -194,9 +210,14 @@ static void examine_metadata(struct problems *list, struct cluster_state state)
 {
     if (!state.image)
         return;
-    struct controller c = {
-        .opts = state.opts, .image = state.image, .voters = {is_voter, &state.voters}, .arena = list->arena};
-    problems_of_image(list, image_visible(state.image), state.opts->min_insync_replicas, state.voters);
+    struct controller c = {.opts = state.opts,
+                           .image = state.image,
+                           .voters = {is_voter, &state.voters.all},
+                           .arena = list->arena};
+    problems_of_image(list, image_visible(state.image), state.opts->min_insync_replicas, state.voters.all);
+    if (state.serving)
+        list->survival = survival_of(image_visible(state.image), state.voters,
+                                     state.opts->min_insync_replicas, list->arena);
     examine_logins(list, &c);
     if (state.serving && lockout_nobody_can_grant(&c))
         problems_add(list, PROBLEM_NO_ADMINISTRATOR, OF_CLUSTER, NULL);

@@ -50,6 +50,8 @@ static void examined_cb(void *data, struct problems *list)
             log_info(w->log, "health", "no longer reports a problem", "code=%s", problem_types[problem].code);
         w->counts[problem] = counts[problem];
     }
+    for (enum failure failure = 0; failure < FAILURES; failure++)
+        w->survival[failure] = list->survival ? list->survival->states[failure] : SURVIVAL_UNKNOWN;
     pause_watch(w);
 }
 

@@ -3,6 +3,7 @@
 #ifndef KRAFT_SERVER_PROBLEM_WATCH_H
 #define KRAFT_SERVER_PROBLEM_WATCH_H
 
+#include "core/health/survival.h"
 #include "core/server/health/node_problems.h"
 #include "core/server/health/standby_reporter.h"
 
@@ -18,7 +19,8 @@ struct problem_watch {
     struct examination_request request; // the same
     struct node_timer timer;
     bool stopped;
-    _Atomic int64_t counts[PROBLEMS]; // at the last examination; any thread may read them
+    _Atomic int64_t counts[PROBLEMS];               // at the last examination; any thread may read them
+    _Atomic enum survival_state survival[FAILURES]; // the same
 };
 
 // All on `loop`. A watch may be stopped before it was started, and more than once; it then stays stopped.

@@ -92,7 +92,7 @@ def test_thirty_power_cuts_lose_nothing_and_need_no_person(cluster, disk):  # no
     nodes[0].start()
     stored = [value for partition in range(PARTITIONS) for value in values(brokers, 't', partition)]
     assert sorted(stored) == sorted(writer.acknowledged)
-    assert kraft.admin(nodes[0].address, 'health', '--wait', '90', '--brokers', '3', timeout=120).stdout.count('\n') == 1
+    assert kraft.admin(nodes[0].address, 'health', '--wait', '90', '--brokers', '3', timeout=120).stdout.count('\n') == 2  # the verdict, and what it survives
     assert losses(nodes[0]) == []
 
 

@@ -32,7 +32,7 @@ def test_a_dead_node_is_one_problem(cluster):
                      == [SENTENCE.capitalize()])
     piped = kraft.admin(node.address, 'health', check=False).stdout
     assert re.findall('^  (?:warning|critical): (.*)', piped, re.MULTILINE) == [f'{SENTENCE}: orders-0, orders-1']
-    assert len(piped.splitlines()) == len(lines_at(80, node, '--wide')) == 3
+    assert len(piped.splitlines()) == len(lines_at(80, node, '--wide')) == 4
 
     for columns in 30, 45, 60, 80:
         lines = lines_at(columns, node)

@@ -130,6 +130,18 @@ static bool check_quorum(struct health *h)
     return true;
 }
 
+static void report_survival(struct health *h, const struct kp_describe_problems_response *r)
+{
+    if (r->survival_sentence.len == 0)
+        return;
+    json_t *survival = json_pack("{s:o}", "message", admin_text(r->survival_sentence));
+    for (int32_t i = 0; i < r->survival_count; i++)
+        json_object_set_new(survival,
+                            arena_printf(&h->a->arena, SLICE_FMT, SLICE_ARG(r->survival[i].failure)),
+                            admin_text(r->survival[i].state));
+    json_object_set_new(h->report, "survival", survival);
+}
+
 // Returns whether it has told its problems.
 static bool ask_controller(struct health *h)
 {
@@ -157,6 +169,7 @@ static bool ask_controller(struct health *h)
     if (rc != 0 || (r.error_code && r.error_code != KE_CLUSTER_AUTHORIZATION_FAILED))
         miss_controller(h, rc ? h->a->err.text : kafka_error_name(r.error_code));
     problems_take_response(&h->found, &r);
+    report_survival(h, &r);
     return rc == 0 && r.error_code == KE_NONE;
 }
 

@@ -6,25 +6,15 @@
 #include "core/server/broker/broker.h"
 #include "core/base/address.h"
 
-static bool is_loopback(struct slice host)
-{
-    static const uint8_t loopback_v6[16] = {[15] = 1};
-    uint8_t bytes[16];
-    size_t size = address_parse(host, bytes);
-    if (size == 0)
-        return slice_equal_str(host, "localhost");
-    return size == 4 ? bytes[0] == 127 : memcmp(bytes, loopback_v6, sizeof bytes) == 0;
-}
-
 void loopback_warning_check(const struct request *rq)
 {
     struct broker *b = request_broker(rq);
-    if (b->config == NULL || atomic_load(&b->loopback_checked) || is_loopback(rq->ctx->client_host) ||
+    if (b->config == NULL || atomic_load(&b->loopback_checked) || address_is_loopback(rq->ctx->client_host) ||
         atomic_exchange(&b->loopback_checked, true))
         return;
     // Clients behind a published port look remote too, so a broker with a routable listener stays quiet.
     for (uint32_t i = 0; i < b->config->advertised_count; i++)
-        if (!is_loopback(b->config->advertised[i].host))
+        if (!address_is_loopback(b->config->advertised[i].host))
             return;
     log_warn(b->log, "server",
              "this broker advertises only localhost; if the client runs in another container or on another "
