@@ -102,6 +102,19 @@ groups:
           problems: under_replicated_partitions
           runbook: "Run `kraft-admin health`. For `under_replicated_partitions`: Restart no other broker. `kraft-admin partitions explain TOPIC PARTITION` says what each replica needs."
 
+      - alert: KraftNoFailureToSpare
+        # A rolling restart of many nodes uses up the margin again and again, so each start of a node begins the wait anew.
+        expr: >-
+          max by (kafka_cluster) (kraft_survival{state="degraded"}) == 1
+          unless on (kafka_cluster) time() - process_start_time_seconds{job="kraft"} < 300
+          unless on (kafka_cluster) kraft_broker_demoted{reason="maintenance"}
+        for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The cluster would not survive the loss of another machine'
+          description: A cluster that is laid out to survive the loss of a machine has lacked the voters or in-sync replicas for that for 30 minutes. No node has started meanwhile, and no broker is demoted for maintenance.
+          runbook: Run `kraft-admin health`, which says what the next failure would do, and which node or replica is missing. Bring it back or replace it, and restart no other node until then.
+
       - alert: KraftBrokerDemoted
         expr: max by (kafka_cluster, broker) (kraft_demoted_write_stop_seconds and on (kafka_cluster, broker) kraft_broker_demoted{reason!="maintenance"})
         for: 1m

@@ -137,6 +137,22 @@ def test_one_alert_names_a_slow_broker_and_none_fires_for_maintenance(tmp_path):
     subprocess.run(['promtool', 'test', 'rules', tmp_path / 'tests.yml'], check=True)
 
 
+@needs('promtool')
+def test_a_used_up_margin_alerts_unless_somebody_chose_it_or_restarts_nodes(tmp_path):
+    def run(state, fires, starts='0x60', **more):
+        series = {f'kraft_survival{{failure="{failure}",state="{each}",kafka_cluster="c"}}': f'{int(each == state)}x60'
+                  for failure in ('node_loss', 'machine_loss') for each in {state, 'degraded'}}
+        series |= {'process_start_time_seconds{job="kraft",kafka_cluster="c"}': starts, **more}
+        return {'interval': '1m', 'input_series': [{'series': name, 'values': values} for name, values in series.items()],
+                'promql_expr_test': [{'expr': 'count(max_over_time(ALERTS{alertname="KraftNoFailureToSpare",alertstate="firing"}[1h]))',
+                                      'eval_time': '1h', 'exp_samples': [{'labels': '{}', 'value': 1}] if fires else []}]}
+    tests = [run('degraded', True), *(run(state, False) for state in ('yes', 'partly', 'growing', 'no')),
+             run('degraded', False, starts='0x19 1200x19 2400x20'),
+             run('degraded', False, **{'kraft_broker_demoted{reason="maintenance",kafka_cluster="c"}': '1x60'})]
+    (tmp_path / 'tests.yml').write_text(json.dumps({'rule_files': [str(FILES / 'alerts.yml')], 'tests': tests}))
+    subprocess.run(['promtool', 'test', 'rules', tmp_path / 'tests.yml'], check=True)
+
+
 @needs('chromedriver')
 def test_the_console_marks_no_replica_of_a_move_as_missing(brokers, background):
     brokers.create_topic('moved', [[1, 2]])
