@@ -18,6 +18,10 @@ import kraft
 PATIENCE = 60
 UNIT = r'(?<=\d) (?:[kMGT]?B|[KMGT]iB|ms|s|min|h)\b'
 VARYING = r'\d|/|[\w-]{22}|^-$'  # in a word; 22 characters may be an id
+# The nodes of an example stand for machines, though here they all run on this one.
+AS_MACHINES = {' node (all nodes share one machine)': ' machine', '; all nodes share one machine': '',
+               **{f'the loss of {which} node (': f'the loss of {which} machine (' for which in ('a', 'another')},
+               **{f'the loss of {which} node (except': f'the loss of {which} machine (except' for which in ('any one', 'any other')}}
 PLURALS = {'are': 'is', 'have': 'has'}
 
 
@@ -84,7 +88,7 @@ class Page:
         commands = replace_all(commands, self.names)
         done = subprocess.run(['bash', '-eo', 'pipefail', '-c', commands], env=self.env, cwd=self.folder, stdin=subprocess.DEVNULL,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=2 * PATIENCE, check=False)
-        return done.returncode, replace_all(done.stdout, {str(real): name for name, real in self.names.items() if real})
+        return done.returncode, replace_all(done.stdout, {str(real): name for name, real in self.names.items() if real} | AS_MACHINES)
 
     def script(self, words):
         """Runs the one block of the kind `sh` that has these words."""

@@ -136,7 +136,7 @@ def test_a_copied_directory_after_a_wrong_retention(site):
         page.until('health', figures=[r'billing in orders-0 \(320, end 300\)'])
         page.until('groups describe', figures=['320 +300 +- ', '--to-offset 300'])
         page.run('reset-offsets', figures=['320 +300 '])
-        page.until('health', figures=[r'\Ahealthy.*\n\Z'])
+        page.until('health', figures=[r'\Ahealthy.*\n  the cluster survives.*\n\Z'])
     with site.page('record-commands') as page:
         site.admin('topics create orders-restored')
         page.run('consume')
