@@ -25,8 +25,6 @@ x-cluster: &cluster
   CLUSTER_ID: ${CLUSTER_ID:-5L6g3nShT-eMCtK--X86sw}
   KAFKA_CONTROLLER_QUORUM_VOTERS: 101@controller-1:19093,102@controller-2:19093,103@controller-3:19093
   KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: CONTROLLER:PLAINTEXT,INTERNAL:PLAINTEXT,EXTERNAL:PLAINTEXT
-  KAFKA_DEFAULT_REPLICATION_FACTOR: 3
-  KAFKA_MIN_INSYNC_REPLICAS: 2
   KRAFT_HTTP_CONSOLE: open # no token, because its port is published on localhost only
   KRAFT_HTTP_RECORDS: "true" # the console shows records
   KRAFT_HTTP_ACTIONS: "true" # and can change topics, groups and ACLs

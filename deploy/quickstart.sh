@@ -102,7 +102,7 @@ EOF
     if [ "$nodes" -eq 1 ]; then
         echo "controller.quorum.bootstrap.servers=${voters#1@}"
     else
-        printf '%s\n' "controller.quorum.voters=$voters" default.replication.factor=3 min.insync.replicas=2
+        echo "controller.quorum.voters=$voters"
     fi
 }
 

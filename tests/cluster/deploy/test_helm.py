@@ -190,6 +190,19 @@ def test_the_guards_hold_while_no_pod_runs(tmp_path, job, values, said):
     assert said in done.stdout + done.stderr and (done.returncode == 0) == ('running' in said)
 
 
+@pytest.mark.parametrize(('version', 'values', 'is_refused'), [
+    ('0.7.0', {}, True), ('0.7.0', {'config': {'default.replication.factor': 3}}, True), ('0.8.0', {}, False), ('0.10.0', {}, False),
+    ('0.7.0', {'config': {'default.replication.factor': 3, 'min.insync.replicas': 2}}, False), ('0.7.0', {'brokers': {'replicas': 1}}, False)])
+def test_an_image_that_would_keep_one_copy_is_refused(tmp_path, version, values, is_refused):
+    """Functions stand in for the image's programs, so a check that gets past the guard fails at the start script."""
+    container, = pod_of(chart.objects(chart.template(values)), 'kraft-check-broker')['spec']['containers']
+    script, *args = (arg.replace('$$', '$') for arg in container['args'][2:])
+    script = script.replace('/mnt/shared/config', str(tmp_path)).replace('run=/etc/kafka/docker/run', 'run=false')
+    done = subprocess.run(['bash', '-c', f'kraft-server() {{ echo kraft-server {version}; }}\n' + script, *args], capture_output=True, text=True,
+                          env={variable['name']: variable.get('value', '') for variable in container['env']} | {'KRAFT_HEALTH_PROPERTIES': 'unused'})
+    assert ('would keep only one copy' if is_refused else 'would not start with these values') in done.stderr
+
+
 def test_an_upgrade_begins_beside_a_demoted_broker_unless_that_is_missing(cluster, tmp_path):
     """Functions stand in for DNS, the pods' probes and the start script. The cluster counts as unhealthy throughout."""
     brokers = replicated.start(cluster, 3, extra={'min.insync.replicas': 2})
@@ -462,7 +475,7 @@ def test_an_api_server_accepts_the_chart_and_the_manifests(api_server):
     for count in 2, 3:
         helm_install('small', VARIANTS['small'] | {'brokers': VARIANTS['small']['brokers'] | {'replicas': count}})
     properties = kubectl('get', '-n', 'small', 'configmap/small-kraft', '-o', r'jsonpath={.data.server\.properties}')
-    assert 'default.replication.factor=1\nmin.insync.replicas=1\n' in properties
+    assert 'log.dirs=' in properties and 'default.replication.factor' not in properties and 'min.insync.replicas' not in properties
     assert pod_template() == before
 
     shrink = 'patch', '-n', 'plain', 'statefulset/kraft-broker', '-p', '{"spec": {"replicas": 2}}'

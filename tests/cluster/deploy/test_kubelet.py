@@ -357,11 +357,12 @@ def test_the_rendered_chart_syncs_in_the_order_of_argo_cd_and_keeps_its_guards(s
         assert release.pods() == before
 
 
-def test_a_client_outside_writes_and_more_brokers_raise_no_minimum(start, new_image, tmp_path):
+def test_a_client_outside_writes_and_its_topic_gains_replicas_with_the_brokers(start, new_image, tmp_path):
     release = start([new_image], dns_seconds=2)
     host = release.node.get('nodes')['items'][0]['status']['addresses'][0]['address']
     assert release.sync(secure(release, tmp_path, f'IP:{host}'), apply=SHOP, external={'type': 'NodePort'}, controllers={'replicas': 1},
                         brokers={'replicas': 1}, update={'dnsCacheSeconds': 4}) == ''
     release.client['bootstrap.servers'] = f'{host}:31090'
     with release.writing():
-        assert 'would raise min.insync.replicas from 1 to 2' in release.sync(brokers={'replicas': 3})
+        assert release.sync(brokers={'replicas': 3}) == ''
+        kraft.wait_for('three replicas', lambda: {len(one['isr']) for one in release.json('topics', 'describe', 'events')[0]['partitions']} == {3}, PATIENCE, 2)

@@ -65,12 +65,12 @@ def test_a_plug_in_that_restricts_clients_gets_its_own_warning(check, key):
 
 
 def test_a_topic_default_is_a_warning_only_if_the_controller_has_another(cluster):
-    first = cluster.single(extra={"num.partitions": 3})
+    first = cluster.single(extra={"num.partitions": 3, "default.replication.factor": 4})
     broker = cluster.add(2, roles="broker", bootstrap=first.bootstrap, extra={"num.partitions": 3, "default.replication.factor": 2})
     broker.format(cluster.cluster_id)
     broker.start()
     kraft.wait_for("the registration", lambda: "lifecycle: registered" in broker.log_tail(1000))
-    assert "key=default.replication.factor broker=2 controller=1" in broker.log_tail(1000)
+    assert "key=default.replication.factor broker=2 controller=4" in broker.log_tail(1000)
     assert "num.partitions" not in broker.log_tail(1000) + first.log_tail(1000)
 
 

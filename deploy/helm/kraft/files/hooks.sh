@@ -73,21 +73,29 @@ installed_value() { sed -nE "s/^$1=//p" "$installed/server.properties" | head -1
 installed_fact() { cat "$installed/$1" 2>/dev/null || echo "$2"; }
 
 compare_with_installed() {
-    local controllers minimum id
+    local controllers id
     [ -e "$installed/server.properties" ] || return 0
     id=$(installed_fact cluster-id "$FORMER_CLUSTER_ID")
     [[ -z $id || $id == "$NEW_CLUSTER_ID" ]] || refuse "clusterId cannot change: this release has $id, not $NEW_CLUSTER_ID"
     IFS=, read -ra controllers <<<"$(installed_value 'controller.quorum.(bootstrap.servers|voters)')"
     [ ${#controllers[@]} = "$CONTROLLER_COUNT" ] ||
         refuse "controllers.replicas cannot change: this release has ${#controllers[@]} controllers, not $CONTROLLER_COUNT"
-    minimum=$(installed_value min.insync.replicas)
-    [[ -z $minimum || ${DEFAULT_MIN_ISR:-1} -le $minimum ]] ||
-        refuse "more brokers would raise min.insync.replicas from $minimum to $DEFAULT_MIN_ISR, which existing topics may not meet. Set it in config"
+}
+
+# The chart states neither key, and a release before 0.8.0 would take both for 1.
+check_default_copies() {
+    local version
+    [[ -n ${NEEDS_DEFAULT_COPIES:-} && $BROKER_COUNT -gt 1 ]] || return 0
+    version=$(kraft-server --version)
+    [[ ${version##* } != 0.[0-7].* ]] ||
+        refuse "the image has Kraft ${version##* }, which would keep only one copy of a record." \
+            "Clear image.tag and image.digest, or set default.replication.factor and min.insync.replicas in config"
 }
 
 check() {
     local output variables
     compare_with_installed
+    check_default_copies
     end_if_something_is_missing
     output=$(configure) && mapfile -d '' variables <"$KRAFT_HEALTH_PROPERTIES.environment" &&
         output=$(env -i "${variables[@]}" kraft-server --check-config "$KRAFT_HEALTH_PROPERTIES" 2>&1) ||

@@ -63,18 +63,6 @@
 {{- $value | toString | trim | lower }}
 {{- end }}
 
-{{/* (list ROOT KEY VALUE): VALUE, but never more than the installed release has. Existing topics could not meet a higher minimum.
-     `helm template` cannot see that release, so there a job refuses the rise. */}}
-{{- define "kraft.installedDefault" -}}
-{{- $root := first . }}
-{{- $live := lookup "v1" "ConfigMap" $root.Release.Namespace (include "kraft.name" $root) | dig "data" "server.properties" "" }}
-{{- regexFind (printf "(?m)^%s=[0-9]+" (index . 1)) $live | splitList "=" | last | default (last .) | int | min (last .) }}
-{{- end }}
-
-{{- define "kraft.minIsr" -}}
-{{ include "kraft.installedDefault" (list . "min.insync.replicas" (ge (int .Values.brokers.replicas) 3 | ternary 2 1)) }}
-{{- end }}
-
 {{/* Of all listeners. It is also the name of the brokers' internal one. */}}
 {{- define "kraft.protocol" -}}
 {{ if .Values.sasl.secretName }}SASL_{{ end }}{{ if .Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end }}
@@ -94,8 +82,6 @@
 {{- $servers = append $servers (printf "%s-controller-%d.%s-controller:9093" $name . $name) }}
 {{- end -}}
 controller.quorum.bootstrap.servers={{ join "," $servers }}
-default.replication.factor={{ include "kraft.installedDefault" (list . "default.replication.factor" (min 3 (int .Values.brokers.replicas))) }}
-min.insync.replicas={{ include "kraft.minIsr" . }}
 log.dirs=/var/lib/kafka/data/log
 {{- if or (ne $protocol "PLAINTEXT") .Values.external.type }}
 listener.security.protocol.map={{ $protocol }}:{{ $protocol }},CONTROLLER:{{ $protocol }}{{ if .Values.external.type }},EXTERNAL:{{ $protocol }}{{ end }}

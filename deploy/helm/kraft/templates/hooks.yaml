@@ -95,8 +95,8 @@ spec:
             - {name: FORMER_CLUSTER_ID, value: {{ regexReplaceAll "^.*? of cluster " $formerId "" | quote }}}
             - {name: FORMER_BROKER_COUNT, value: {{ quote $formerBrokers }}}
             - {name: NEEDS, value: {{ join "\n" $parts.needs | toJson }}}
-            {{- if and $check (not (include "kraft.setting" (list $ $values "min.insync.replicas"))) }}
-            - {name: DEFAULT_MIN_ISR, value: {{ include "kraft.minIsr" $ | quote }}}
+            {{- if and $check (not (and (include "kraft.setting" (list $ $values "default.replication.factor")) (include "kraft.setting" (list $ $values "min.insync.replicas")))) }}
+            - {name: NEEDS_DEFAULT_COPIES, value: "yes"}
             {{- end }}
             {{- if $zones }}
             - {name: ZONE_LABEL, value: {{ include "kraft.zoneLabel" $ | quote }}}
