@@ -320,6 +320,20 @@ def test_topics_are_mended_at_the_first_start_and_belong_to_the_operator_afterwa
     assert shapes(node)['old'] == (2, None)
 
 
+def test_a_topic_that_was_created_first_is_mended_although_it_has_several_replicas(cluster):
+    first = cluster.single()
+    second, third = (cluster.add(node_id, roles='broker', bootstrap=first.bootstrap) for node_id in (2, 3))
+    second.format(cluster.cluster_id)
+    second.start()
+    kraft.admin(first.address, 'health', '--wait', '60', '--brokers', '2')
+    assert 'replication factor 2' in kraft.admin(first.address, 'topics', 'create', 'raced').stdout
+    image.start_like_a_container(third, KAFKA_CREATE_TOPICS='raced:6,usual:2', KAFKA_NODE_ID='3', KAFKA_PROCESS_ROLES='broker', CLUSTER_ID=cluster.cluster_id,
+                                 KAFKA_LOG_DIRS=third.data, KAFKA_LISTENERS=f'PLAINTEXT://{third.address}',
+                                 KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=first.bootstrap)
+    assert shapes(third) == {'raced': (6, None), 'usual': (2, None)}
+    assert {len(one['replicas']) for one in described(third.address)['usual']['partitions']} == {3}
+
+
 def test_a_wait_for_more_brokers_ends_unhealthy(cluster):
     node = cluster.add(1)
     env = image.launch(node, KAFKA_CREATE_TOPICS='usual,single:1:1', KAFKA_DEFAULT_REPLICATION_FACTOR='3', START_TIMEOUT='0', **image.variables(node, 'KAFKA_'))
