@@ -225,6 +225,10 @@ static const struct {
     enum config_kind kind;
     const char *key, *change, *as_kafka;
 } safer_defaults[] = {
+    {CONFIG_KIND_BROKER, "default.replication.factor", "New topics get a replica on each broker, up to three",
+     "default.replication.factor=1"},
+    {CONFIG_KIND_BROKER, "min.insync.replicas",
+     "With three or more replicas, acks=all needs two of them in sync", "min.insync.replicas=1"},
     {CONFIG_KIND_BROKER, "offsets.retention.minutes", "Group offsets stay as long as their records",
      "offsets.retention.minutes=10080"},
     {CONFIG_KIND_TOPIC, "retention.ms",

@@ -162,7 +162,8 @@ def test_only_brokers_without_a_flush_key_are_told_that_they_will_sync(imitate, 
 
 def test_each_safer_default_is_listed_until_the_brokers_set_its_key(imitate):
     cluster = imitate([4], [1])
-    lines = ['offsets.retention.minutes=10080', 'log.retention.hours=168', 'group.share.delivery.count.limit=5']
+    lines = ['offsets.retention.minutes=10080', 'log.retention.hours=168', 'group.share.delivery.count.limit=5',
+             'default.replication.factor=1', 'min.insync.replicas=1']
     assert all(line in str(cluster.report()) for line in lines)
     cluster.settings[4] = dict(line.split('=') for line in lines)
     report = str(cluster.report())
