@@ -10,6 +10,7 @@ from confluent_kafka import Producer
 
 import kraft
 import messages
+import recorded
 
 # Fields that tell of the cluster and not of the protocol: compared by type only.
 OF_THE_CLUSTER = {'host', 'port', 'rack', 'nodeId', 'brokerId', 'leaderId', 'leaderEpoch', 'controllerId', 'clusterId', 'topicId', 'producerId', 'sessionId',
@@ -114,7 +115,7 @@ class Replay:
 @pytest.fixture(scope='module')
 def broker():
     with kraft.Cluster() as c:
-        yield c.single(node_id=11)
+        yield c.single(node_id=11, extra=recorded.KAFKAS_DEFAULTS)
 
 
 def test_recorded_requests_are_answered_as_by_the_reference(broker):

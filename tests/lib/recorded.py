@@ -2,6 +2,8 @@
 """Conversations recorded from Apache Kafka, changed where Kraft answers differently on purpose."""
 import os
 
+KAFKAS_DEFAULTS = {'default.replication.factor': 1, 'min.insync.replicas': 1}  # with which they were recorded
+
 
 def with_errors(scenarios, directory, changes):
     """Copies of the files. `changes` maps (scenario, line number) to Kafka's error code and Kraft's."""

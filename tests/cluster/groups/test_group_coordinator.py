@@ -241,7 +241,7 @@ def test_config_resources_are_listed_by_type(cluster):
 @pytest.mark.parametrize('subject', ['admin', 'classic', 'consumer', 'migrate', 'offsets'])
 def test_conversations_recorded_from_kafka(cluster, subject, tmp_path):
     with open(os.path.join(RECORDED, 'server.properties')) as f:
-        node = cluster.single(extra=SETTINGS | dict(line.strip().split('=') for line in f if '=' in line))
+        node = cluster.single(extra=SETTINGS | recorded.KAFKAS_DEFAULTS | dict(line.strip().split('=') for line in f if '=' in line))
     scenarios = sorted(glob.glob(f'{RECORDED}/{subject}-*.jsonl'))
     join_again = (69, 25)  # UNKNOWN_MEMBER_ID instead of GROUP_ID_NOT_FOUND
     lines = [('classic-unknown-group', 6), ('consumer-unknown', 2), ('consumer-unknown', 3), ('migrate-static', 9)]

@@ -314,7 +314,7 @@ def test_kafkas_transactions_command(cluster):
 @pytest.mark.parametrize('initials', ['a-f', 'g-m', 'n-p', 'q-z'])
 def test_conversations_recorded_from_kafka(cluster, initials, tmp_path):
     with open(os.path.join(RECORDED, 'server.properties')) as f:
-        node = cluster.single(extra=SETTINGS | dict(line.strip().split('=') for line in f if '=' in line))
+        node = cluster.single(extra=SETTINGS | recorded.KAFKAS_DEFAULTS | dict(line.strip().split('=') for line in f if '=' in line))
     # Kraft has no two-phase commit, and does not let a fenced producer abort its successor's transaction.
     scenarios = [name for name in sorted(glob.glob(f'{RECORDED}/[{initials}]*.jsonl'))
                  if not os.path.basename(name).startswith(('prepared-', 'init-while-open-old-epoch'))]

@@ -8,6 +8,7 @@ import re
 import pytest
 
 import kraft
+import recorded
 
 VECTORS = os.path.join(kraft.SHARED, 'vectors', 'replica')
 SCENARIOS = sorted(path for role in ('leader', 'follower') for path in glob.glob(f'{VECTORS}/scenarios/{role}-*.jsonl'))
@@ -44,7 +45,7 @@ def puppet(monkeypatch):
 def test_the_conversation_matches(cluster, puppet, capsys, scenario):
     with open(os.path.join(VECTORS, 'server.properties')) as f:
         settings = dict(line.strip().split('=', 1) for line in f if not line.startswith('#'))
-    node = cluster.add(1, extra=settings)
+    node = cluster.add(1, extra=recorded.KAFKAS_DEFAULTS | settings)
     node.format(cluster.cluster_id, '--standalone', '--feature', 'eligible.leader.replicas.version=1')
     node.start()
     codec = puppet.Codec(os.path.join(VECTORS, '..', 'schemas.jsonl'))

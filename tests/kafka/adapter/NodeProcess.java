@@ -88,6 +88,8 @@ public final class NodeProcess {
         Map<String, String> adapted = new TreeMap<>(properties);
         // Kafka's defaults, which the tests expect
         adapted.putIfAbsent("log.flush.interval.messages", Long.toString(Long.MAX_VALUE));
+        adapted.putIfAbsent("default.replication.factor", "1");
+        adapted.putIfAbsent("min.insync.replicas", "1");
         adapted.putIfAbsent("offsets.retention.minutes", "10080");
         adapted.putIfAbsent("group.share.delivery.count.limit", "5");
         adaptFile.accept(adapted);
