@@ -2,7 +2,7 @@
 // The autopilot's page: what it does and waits for, the load of each broker, and its recent decisions.
 
 const MODES = {
-  advise: 'It moves nothing, and shows what it would do.',
+  advise: 'It only adds the replicas that topics get by default, and shows what else it would do.',
   heal: 'It replaces lost replicas, relieves disks, gives back what it took and restores the spread over racks.',
   balance: 'It heals, fills new brokers and evens out the leaders’ traffic.',
 };

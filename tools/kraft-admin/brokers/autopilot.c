@@ -257,7 +257,8 @@ static int unpin(struct admin *a)
 static const struct args_option show_options[] = {
     {"all", NULL, "list every move that it would make next, and its last 200 decisions"}, {0}};
 static const struct args_option mode_options[] = {
-    {"mode", "advise|heal|balance", "advise moves nothing; heal repairs; balance also evens out the brokers"},
+    {"mode", "advise|heal|balance",
+     "advise only adds default replicas; heal repairs; balance also evens out the brokers"},
     {0}};
 static const struct args_option pin_options[] = {{"topic", "NAME", "the topic; repeatable"}, {0}};
 
