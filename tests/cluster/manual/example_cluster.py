@@ -6,11 +6,10 @@ import kraft
 import quorum
 import replicated
 
-SETTINGS = {'default.replication.factor': 3, 'min.insync.replicas': 2, 'broker.heartbeat.interval.ms': 200, 'replica.fetch.backoff.ms': 100,
+SETTINGS = {'broker.heartbeat.interval.ms': 200, 'replica.fetch.backoff.ms': 100,
             'offsets.topic.num.partitions': 1, 'transaction.state.log.num.partitions': 1, 'group.initial.rebalance.delay.ms': 0,
             # The machine's disk may be nearly full, and a stall of the machine is no failure.
             'kraft.autopilot.disk.high.percent': 100, 'kraft.failover.silence.ms': 0}
-ONE_NODE = {'default.replication.factor': 1, 'min.insync.replicas': 1}
 
 
 def until(what, condition):
@@ -24,7 +23,7 @@ class ExampleCluster(replicated.Brokers):
 
     def format(self, count=3, settings=None):
         """Combined nodes, with ids from 1."""
-        extra = SETTINGS | (ONE_NODE if count == 1 else {}) | (settings or {})
+        extra = SETTINGS | (settings or {})
         self.nodes, _ = quorum.build(self.cluster, count, combined=True, extra=extra)
 
     def start(self, count=3, settings=None):

@@ -8,7 +8,7 @@ import disaster
 import examples
 import pytest
 import quorum
-from example_cluster import ONE_NODE, SETTINGS, until
+from example_cluster import SETTINGS, until
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]
 RECORDS = 30
@@ -16,8 +16,7 @@ RECORDS = 30
 
 def start(site, layout, static=False):
     """Returns the node to work on, which is a controller."""
-    settings = SETTINGS | (ONE_NODE if layout == 'one node' else {})
-    controllers, site.nodes = quorum.build(site.cluster, 1 if layout == 'one node' else 3, 3, layout != 'separate', settings, static)
+    controllers, site.nodes = quorum.build(site.cluster, 1 if layout == 'one node' else 3, 3, layout != 'separate', SETTINGS, static)
     for node in site.cluster.nodes:
         node.start(wait=False)
     disaster.wait_brokers(site)

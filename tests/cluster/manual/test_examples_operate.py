@@ -40,9 +40,22 @@ def test_setting_up_and_growing(site):
         site[4].stop()
         site.wait_gone(4)
         page.run('unregister')
-        site.fill('audit', 100, '-r 1 -c min.insync.replicas=1')
+        site.fill('audit', 100, '-r 1')
         page.run('topics alter')
         page.until('topics describe', figures=[r'\d,\d,\d +\d,\d,\d'])
+
+
+def test_replicas_follow_the_brokers(site):
+    site.start(1, {'kraft.autopilot.interval.ms': 250})
+    with site.page('replicas') as page:
+        page.run('topics create', figures=['replication factor 1'])
+        site.write('orders', 1000)
+        site.add_broker(2)
+        site.add_broker(3)
+        page.until('topics describe', figures=[r'(?s)(\d,\d,\d +\d,\d,\d +ok.*){3}'])
+        page.until('configs describe', figures=['2 +default'])
+        site.admin('rebalance --status --wait')
+        page.run('drain', figures=['only 2 replicas'])
 
 
 def test_moving_replicas(site):

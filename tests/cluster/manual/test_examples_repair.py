@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]
 def test_troubleshooting(site):
     site.start()
     site.create_topic('orders', [[1, 2, 3], [2, 3, 1]])
-    site.create_topic('audit', [[1, 3]])
+    site.create_topic('audit', [[1, 3]], {'min.insync.replicas': 2})
     site.make_active(1)
     site[3].kill()
     with site.page('troubleshooting') as page:
