@@ -113,8 +113,16 @@ def test_differences_are_applied(apply):
     assert apply.changes(changed) == [*(('change', kind, name) for name in ('orders', '1.10') for kind in ('config', 'topic', 'topic')),
                                       ('change', 'quota', 'user=alice client=<default>'), *[('change', 'user', 'alice')] * 2]
     assert apply.logs_in('alice', 'second') and not apply.logs_in('alice', 'first')
-    kraft.wait_for('two replicas', lambda: [t.get('replicationFactor') for t in json.loads(apply.export('-o', 'json'))['topics']] == [2, 1, 2], 60)
+    kraft.wait_for('two replicas', lambda: [t.get('replicationFactor') for t in json.loads(apply.export('-o', 'json'))['topics']] == [2, None, 2], 60)
     assert apply.changes(changed) == []
+
+
+def test_a_file_that_names_the_present_factor_keeps_it(apply):
+    apply.changes('topics: [{name: unnamed}]')
+    named = 'topics: [{name: unnamed, replicationFactor: 2}]'
+    assert apply.changes(named) == [('change', 'topic', 'unnamed')]
+    kraft.wait_for('the named factor', lambda: 'replicationFactor: 2' in apply.export())
+    assert apply.changes(named) == []
 
 
 def test_rights_are_added_before_any_is_removed(apply):

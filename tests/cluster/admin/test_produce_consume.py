@@ -124,7 +124,7 @@ def test_consume_exits_when_its_topic_is_deleted(shared_node):
 
 def test_produce_and_consume_follow_leader_changes(cluster, tmp_path):
     brokers = replicated.start(cluster)
-    topic = Topic(brokers[11], '--replica-assignment', '11:12:13,12:13:11,13:11:12')
+    topic = Topic(brokers[11], '--replica-assignment', '11:12:13,12:13:11,13:11:12', '-c', 'min.insync.replicas=1')
     brokers.wait_topic(topic.name)
     with topic.pipeline(tmp_path / 'out') as exchange:
         exchange()

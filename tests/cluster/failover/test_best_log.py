@@ -149,7 +149,7 @@ def test_a_hung_directory_does_not_hold_up_the_elections_of_another(cluster):
 
 
 def test_a_requested_unclean_election_takes_the_longer_log(cluster):
-    brokers = start(cluster, (11, 12, 13))
+    brokers = start(cluster, (11, 12, 13), **{'min.insync.replicas': 1})
     for node_id in (12, 13):
         brokers[node_id].stop()
         brokers.produce('t', wire.batch())

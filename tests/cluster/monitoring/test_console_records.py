@@ -175,8 +175,10 @@ def test_transactions_are_read_committed_unless_all_is_asked_for(site):
 def test_topic_configs_name_their_source(site):
     fill(site, 'tuned', configs={'segment.ms': 60000})
     configs = [(row['name'], row['value'], row['source']) for row in until('the topic', lambda: rows(site.node, 'configs', topic='tuned'))]
-    assert configs[:4] == [('segment.ms', '60000', 'topic'), ('min.insync.replicas', '1', 'cluster'),
-                           ('retention.ms', '-1', 'node'), ('cleanup.policy', 'delete', 'default')]
+    assert configs[:3] == [('segment.ms', '60000', 'topic'), ('retention.ms', '-1', 'node'), ('cleanup.policy', 'delete', 'default')]
+    kraft.admin(site.node.address, 'configs', 'alter', '--all-brokers', '--set', 'min.insync.replicas=1')
+    until("the cluster's value", lambda: ('min.insync.replicas', 'cluster') in [
+        (row['name'], row['source']) for row in rows(site.node, 'configs', topic='tuned')])
     assert rows(site.node, 'configs', topic='missing') == []
 
 

@@ -89,7 +89,7 @@ def test_idle_partitions_rejoin_after_a_rolling_restart(cluster):
 def test_a_leader_that_finds_its_log_damaged_copies_it_back(cluster):
     """An idle follower does not read its log after a clean stop, so it can be elected with the damage unnoticed."""
     brokers = replicated.start(cluster)
-    brokers.create_topic('t', [ALL])
+    brokers.create_topic('t', [ALL], {'min.insync.replicas': '1'})
     for value in (b'first', b'second', b'third'):
         brokers.produce('t', wire.batch([value]))
     log = brokers.wait_equal('t', ALL)

@@ -169,7 +169,7 @@ def test_a_drain_that_leaves_too_few_brokers_or_racks_moves_the_rest(cluster):
     run(brokers, 'brokers drain --broker 13 --allow-fewer-racks --wait')
     brokers[13].stop()
     brokers[13].start()
-    run(brokers, 'topics create --topic later --partitions 6')
+    run(brokers, 'topics create --topic later --partitions 6 --replication-factor 1')
     assert column(brokers, 'state')[13] == 'drained'
     assert [ask(brokers, 'brokers undrain --broker 13')['changed'] for _ in range(2)] == [True, False]
     run(brokers, 'rebalance --execute --wait')
