@@ -338,7 +338,7 @@ BUGS = [
     Bug('markers-not-retried', 'core/txn/ending.c', 'if (failed)', 'if (false)', SIM),
 
     # Health
-    Bug('small-isr-is-no-problem', 'core/health/image_problems.c', 'p->isr_count < min_isr_effective_of(image, p, min_isr)', 'p->isr_count < 0', MISTAKES),
+    Bug('small-isr-is-no-problem', 'core/health/image_problems.c', 'p->isr_count < min_isr_effective_of(image, p, configured)', 'p->isr_count < 0', MISTAKES),
     Bug('member-without-vote-is-hidden', 'core/server/active/quorum_replicas.c', 'else if (o)', 'else if (false)',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/voter-addition-is-cut-off.plan'),
     Bug('loss-is-no-problem', 'core/health/image_problems.c', 'examine_losses(list, image);', '(void)examine_losses;',

@@ -4,6 +4,7 @@
 #include "core/base/assert.h"
 #include "core/controller/autopilot/autopilot_state.h"
 #include "core/controller/moves/controller_moves.h"
+#include "core/metadata/topic_name.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/pending_moves.h"
 #include "tests/sim/check/reference.h"
@@ -60,6 +61,16 @@ static bool is_lost(const struct rounds *r, const struct image *img, const struc
     return (double)(now - r->away_since[id]) * fastest_clock(r->sim->plan) >= CLOCK_SLACK * 1000 * dead_ms;
 }
 
+// Brokers create the internal topics without a factor, and a mirror its copies. The clients name one.
+static void check_growth(struct rounds *r, const struct image *img, const struct pending_move *m)
+{
+    struct slice name = topic_name(image_topic(img, m->topic));
+    if (!topic_name_is_internal(name) && !r->sim->plan->mirror)
+        sim_fail(r->sim, NAME, SLICE_FMT " gains replicas although its factor was named", SLICE_ARG(name));
+    if (broker_list_missing(m->from, m->to) > 0)
+        sim_fail(r->sim, NAME, SLICE_FMT "-%d loses a replica while it grows", SLICE_ARG(name), m->index);
+}
+
 static void check_move(struct rounds *r, const struct image *img, const struct pending_move *m, mono_us now)
 {
     const struct image_partition *p = image_partition(img, m->topic, m->index);
@@ -68,9 +79,12 @@ static void check_move(struct rounds *r, const struct image *img, const struct p
     bool heals = m->goal == AUTOPILOT_REPLACE;
     if (m->renewed >= 0 && !is_lost(r, img, p, m->renewed, now))
         sim_fail(r->sim, NAME, "a replica on broker %d is renewed although its directory works", m->renewed);
-    if (m->to.count != m->from.count)
+    bool adds = m->to.count > m->from.count && m->to.count <= PLAN_FULL_FACTOR;
+    if (m->goal == AUTOPILOT_GROW ? !adds : m->to.count != m->from.count)
         sim_fail(r->sim, NAME, "a move changes the number of replicas from %d to %d", m->from.count,
                  m->to.count);
+    if (m->goal == AUTOPILOT_GROW)
+        check_growth(r, img, m);
     for (int32_t i = 0; i < m->to.count; i++) {
         if (!broker_list_has(m->from, m->to.ids[i]) && !image_broker_active(image_broker(img, m->to.ids[i])))
             sim_fail(r->sim, NAME, "a replica goes to broker %d, which is away", m->to.ids[i]);

@@ -48,7 +48,6 @@ static void add_groups(struct strbuf *b, const struct plan *p)
     add_number(b, "group.streams.min.session.timeout.ms", SIM_GROUP_SESSION_MS);
     add_number(b, "group.streams.session.timeout.ms", SIM_GROUP_SESSION_MS);
     add_number(b, "group.streams.num.standby.replicas", 1);
-    add_number(b, "min.insync.replicas", p->min_isr);
     strbuf_add_str(b,
                    "group.initial.rebalance.delay.ms=200\noffsets.topic.num.partitions=1\nlog.roll.ms=3000\n"
                    "log.cleaner.backoff.ms=1000\nlog.cleaner.min.cleanable.ratio=0.1\n");
@@ -124,6 +123,8 @@ void cluster_write_properties(struct sim_node *n)
     add_number(b, "kraft.autopilot.dead.after.ms", p->dead_after_ms);
     if (!plan_syncs_by_default(p))
         strbuf_add_str(b, "log.flush.interval.messages=9223372036854775807\n");
+    // Without the key, a plan with `min-isr 1` and three replicas would have a minimum of 2.
+    add_number(b, "min.insync.replicas", plan_has_group(p) || plan_has_transactions(p) ? p->min_isr : 1);
     if (plan_has_transactions(p))
         add_transactions(b, p);
     if (plan_has_group(p) || plan_has_transactions(p))

@@ -30,6 +30,7 @@
 #define PLAN_AMPLE_RATE 100000   // bytes a second: such a link carries every plan's load, and has no fault
 #define PLAN_STALL_MS 150        // a pause up to this length is a stall, in which no peer misses the node
 #define PLAN_SHORT_PAUSE_MS 1990 // one up to this length moves no leader
+#define PLAN_FULL_FACTOR 3       // to which a topic grows if nobody has named its factor
 #define PLAN_EVENTS_MAX 2000     // of a plan
 // As `node` or `other` in a plan with pause_ms: of the first partition of topic 0, when the round begins
 #define PLAN_NODE_LEADER (-6)

@@ -67,7 +67,8 @@ static int32_t min_isr_of(struct run *r, const struct ledger_partition *p, const
     for (int32_t i = 0; i < ip->replicas_count; i++) {
         const struct partition *replica =
             sim_node_replica(sim_broker(&r->sim, partition_replicas(ip)[i]), p->topic_id, p->partition);
-        most = replica && replica->rules->min_isr > most ? replica->rules->min_isr : most;
+        int32_t asked = replica ? min_isr_asked(replica->rules->min_isr, ip->replicas_count) : 0;
+        most = asked > most ? asked : most;
     }
     return min_isr_effective(most ? most : (int32_t)r->sim.plan->min_isr, ip->replicas_count, 0);
 }
