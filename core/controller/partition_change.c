@@ -141,10 +141,14 @@ bool partition_change__acceptable(const struct partition_change *b, broker_id id
 // ---- ELR ----
 // What the leader asks for after this change, if no replica is eligible. A change that removes replicas can
 // lower a minimum that goes by the factor, and the leader then commits without the eligible ones.
-static int32_t effective_min_isr(const struct partition_change *b)
+//
+// A partition may get its leader back while a move adds replicas. Those count if there is no leader, so
+// another replica would stay eligible, and the move would stop writes that succeed without it. So `leader` is
+// the one that this change elects, if it elects one.
+static int32_t effective_min_isr(const struct partition_change *b, broker_id leader)
 {
     return min_isr_effective(controller__min_isr(b->c, b->topic), b->replicas_count,
-                             min_isr_uncounted(b->c->image, b->p->leader, b->adding_count, 0));
+                             min_isr_uncounted(b->c->image, leader, b->adding_count, 0));
 }
 
 static void add_once(broker_id *ids, int32_t *count, broker_id id)
@@ -172,9 +176,9 @@ static void populate_elr(struct partition_change *b)
 }
 
 // A leader commits with an ISR that reaches the minimum, so all other replicas fall behind.
-static void end_elr(struct partition_change *b)
+static void end_elr(struct partition_change *b, broker_id leader)
 {
-    if (b->elr_count > 0 && b->isr_count >= effective_min_isr(b))
+    if (b->elr_count > 0 && b->isr_count >= effective_min_isr(b, leader))
         b->elr_count = 0;
 }
 
@@ -221,7 +225,7 @@ static void apply_comparison(struct partition_change *b, broker_id leader, struc
     }
     if (b->isr_count < in_sync)
         populate_elr(b);
-    end_elr(b);
+    end_elr(b, leader);
     for (int32_t i = b->elr_count - 1; i >= 0; i--) {
         broker_id id = b->elr[i];
         enum log_standing standing = best_log_standing(b, leader, id);
@@ -524,11 +528,11 @@ static void settle_lists(struct partition_change *b, broker_id leader, struct re
             drop_absent_from_isr(b);
         apply_comparison(b, leader, records);
     } else if (leader == LEADER_NO_CHANGE && was_led) {
-        end_elr(b);
+        end_elr(b, b->p->leader);
     } else if (!elr) {
         keep_in_isr(b);
     } else if (!elr_outlasts_wait(b)) {
-        end_elr(b);
+        end_elr(b, b->p->leader);
     }
 }
 
