@@ -13,14 +13,16 @@
 struct bound {
     const char *name;
     const char *description;
-    int brokers;         // the partition begins on the first three
+    int brokers;         // the partition begins on the first three, or two if it `grows`
     int records;         // that leaders append
     int deposed_leaders; // at a time: brokers that still lead in an epoch that has ended
-    int min_isr_changes; // from 2 at the start, to any value from 1 to 3
+    int min_isr_changes; // from 2 at the start, to any value from 1 to 3; see also `by_factor`
     int moves;           // reassignments and their cancellations
     int power_cuts;      // each of one broker
     int lost_logs;       // restarts with an empty log
     int steps;           // the longest way that is searched; 0: until no new state is left
+    bool by_factor;      // nobody has set a minimum at the start, and a change may delete it again
+    bool grows;          // the partition begins with two replicas
     bool synced;         // the topic syncs each append
     bool planned;        // nothing fails, brokers stop in order, and producers use acks=1
     bool pipelined;      // a follower may have several fetches and responses on their way

@@ -9,7 +9,9 @@ foreach bound : ['one-record', 'power-cut']
 endforeach
 test('core_search planned short', core_search, args: ['planned', '14'], suite: 'slow')
 test('core_search pipeline short', core_search, args: ['pipeline', '11'], suite: 'slow')
+test('core_search factor short', core_search, args: ['factor-grows', '10'], suite: 'slow')
 foreach bound : ['two-records', 'pipeline', 'two-records-cut', 'power-cuts', 'lost-log', 'min-isr', 'synced', 'synced-without-elr',
-    'undone-truncation', 'move', 'planned', 'planned-without-elr', 'planned-two-records', 'planned-move']
+    'undone-truncation', 'move', 'factor-grows', 'factor-shrinks', 'factor-or-value', 'factor-synced', 'factor-replaces',
+    'planned', 'planned-without-elr', 'planned-two-records', 'planned-move']
   test('core_search ' + bound, core_search, args: bound, suite: 'long', timeout: 300)
 endforeach

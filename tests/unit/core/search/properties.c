@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "core/metadata/min_isr.h"
 #include "tests/unit/core/search/decisions.h"
 #include "tests/unit/core/search/real_replica.h"
 
@@ -59,6 +60,16 @@ static bool record_has_two_offsets(const struct state *s)
     return (at_first & at_second) != 0;
 }
 _Static_assert(RECORDS_MAX == 2, "record_has_two_offsets looks at two offsets");
+
+// A move that raised the minimum would stop the writes of a partition whose other replica is away. One that
+// lowered it early would let three replicas acknowledge a record that only one has.
+static bool minimum_ignores_the_factor(const struct state *s)
+{
+    const struct metadata *m = &s->metadata;
+    int promised = set_count(set_minus(m->replicas, m->adding)) >= 3 ? 2 : 1;
+    return m->min_isr == MIN_ISR_BY_FACTOR && m->leader != NOBODY &&
+           min_isr_effective(m->min_isr, set_count(m->replicas), m->uncounted) != promised;
+}
 
 // ---- a partition gets a leader ----------------------------------------------------------------------------
 static bool can_change_metadata(const struct state *s, struct request r)
@@ -126,6 +137,8 @@ const char *properties_violation(const struct state *s)
         return "A replica has other records than the committed ones below its high watermark.";
     if (record_has_two_offsets(s))
         return "A follower has appended a record without the one before it.";
+    if (minimum_ignores_the_factor(s))
+        return "The minimum ISR does not go by the replicas that the partition has without those of a move.";
     if (stays_leaderless(s))
         return "The partition stays without a leader, although a running replica has every committed record.";
     return NULL;

@@ -55,6 +55,19 @@ static const struct image *image_with_brokers(broker_set fenced, broker_set star
     return images[fenced][starting];
 }
 
+static void find_that_no_file_has_a_minimum(struct cluster *k)
+{
+    struct record_list records;
+    record_list_init(&records, &k->arena);
+    k->opts.min_insync_replicas = 0;
+    struct controller c = k->c;
+    c.image = k->img;
+    controller_follow_min_isr(&c, &records);
+    k->img = real_image_replay(c.image, &records);
+    image_unref(c.image);
+    MUST(min_isr_goes_by_factor(k->img));
+}
+
 struct controller real_image_start(void)
 {
     struct cluster *k = &cluster;
@@ -62,13 +75,16 @@ struct controller real_image_start(void)
     k->opts.recovery_wait_ms = 30000;
     k->opts.local_broker = uuid_number(INCARNATION);
     cluster_feature(k, FEATURE_ELR, !bound.without_elr);
-    cluster_set_config(k, CONFIG_RESOURCE_BROKER, "", "min.insync.replicas", "1");
+    if (!bound.by_factor)
+        cluster_set_config(k, CONFIG_RESOURCE_BROKER, "", "min.insync.replicas", "1");
     FOR_EACH_BROKER (id) {
         assert_int_equal(cluster_register(k, cluster_registration(k, id, 100 + (uint64_t)id, NULL)), KE_NONE);
         registration_records[id] = k->records.items[k->records.count - 1];
         registration_requests[id] = cluster_registration(k, id, INCARNATION, NULL);
         (void)cluster_beat(k, id, false, false);
     }
+    if (bound.by_factor)
+        find_that_no_file_has_a_minimum(k);
     cluster_create_on(k, TOPIC_NAME, (int32_t[]){0, 1, 2}, 3);
     struct image_builder *builder = image_builder_create(k->img);
     image_replay_offset(builder, HEARTBEAT_OFFSET, 1);
@@ -199,7 +215,7 @@ struct metadata real_image_read(const struct controller *c)
                          .recovering = p->recovery == RECOVERY_RECOVERING,
                          .uncompared = logs_are_uncompared(image, t, 0),
                          .has_survey = survey != NULL,
-                         .min_isr = (uint8_t)controller__min_isr(c, t),
+                         .min_isr = (int8_t)controller__min_isr(c, t),
                          .uncounted = (uint8_t)min_isr_uncounted_of(image, p)};
     FOR_EACH_BROKER (id) {
         const struct image_broker *broker = image_broker(image, id);

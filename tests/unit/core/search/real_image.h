@@ -4,6 +4,7 @@
 #define KRAFT_TEST_SEARCH_REAL_IMAGE_H
 
 #include "core/controller/controller.h"
+#include "core/metadata/min_isr.h"
 #include "tests/unit/core/search/state.h"
 
 // Every image has these epochs. The controller only compares them with those of a request, and a step that
@@ -33,9 +34,9 @@ static inline log_offset former_end_offset(uint8_t former_end)
     return former_end == END_UNKNOWN ? INT64_MAX : former_end;
 }
 
-static inline struct slice min_isr_text(uint8_t min_isr)
+static inline struct slice min_isr_text(int8_t min_isr)
 {
-    return slice_of(&"0123"[min_isr], 1);
+    return min_isr == MIN_ISR_BY_FACTOR ? SLICE_NULL : slice_of(&"0123"[min_isr], 1);
 }
 
 // Sets up the cluster of the bound. The result has its options and sessions, but no image.

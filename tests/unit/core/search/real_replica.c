@@ -6,6 +6,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/metadata/min_isr.h"
 #include "core/replica/divergence.h"
 #include "core/replica/fetch_pipeline.h"
 #include "core/replica/truncation.h"
@@ -104,7 +105,7 @@ static void store_leader(struct state *s, struct partition_state *p)
     *l = (struct leadership){.leads = true,
                              .is_current = l->is_current,
                              .recovering = p->recovering,
-                             .min_isr = (uint8_t)p->min_isr,
+                             .min_isr = (int8_t)p->min_isr,
                              .uncounted = (uint8_t)p->uncounted,
                              .epoch_start = (uint8_t)p->epoch_start,
                              .replicas = set_of_list(p->replicas, p->replicas_count),
@@ -145,7 +146,7 @@ void leader_apply_metadata(struct state *s, broker_id id)
                                               .isr_count = set_to_list(m->isr, 0, isr)};
     struct partition_state p;
     load(s, id, &p);
-    if (m->min_isr > p.min_isr)
+    if (min_isr_exceeds(m->min_isr, p.min_isr))
         (void)partition_state_set_min_isr(&p, m->min_isr, LATER_MS);
     if (partition_state_apply(&p, &assignment, LATER_MS) == PARTITION_CHANGE_LEADER)
         r->leadership.pipeline = (struct pipeline){0};

@@ -22,6 +22,8 @@
 #include "core/protocol/kraft_tags.h"
 #include "tests/unit/core/search/real_image.h"
 
+enum { OPERATION_SET, OPERATION_DELETE }; // of IncrementalAlterConfigs
+
 static void register_broker(struct controller *c, const struct request *r, struct record_list *records)
 {
     struct kp_broker_registration_request in = *real_image_registration(r->broker);
@@ -119,7 +121,9 @@ static void elect_preferred(struct controller *c, struct record_list *records)
 static void set_min_isr(struct controller *c, const struct request *r, struct record_list *records)
 {
     struct kp_incremental_alter_configs_request_alterable_config config = {
-        .name = SLICE_LIT("min.insync.replicas"), .value = min_isr_text(r->min_isr)};
+        .name = SLICE_LIT("min.insync.replicas"),
+        .config_operation = r->min_isr == MIN_ISR_BY_FACTOR ? OPERATION_DELETE : OPERATION_SET,
+        .value = min_isr_text(r->min_isr)};
     struct kp_incremental_alter_configs_request_alter_configs_resource topic = {
         .resource_type = CONFIG_RESOURCE_TOPIC,
         .resource_name = SLICE_LIT(TOPIC_NAME),

@@ -42,7 +42,7 @@ struct request {
     broker_set restarted;
     bool repeated;
     bool disqualifies;
-    uint8_t min_isr;
+    int8_t min_isr;                     // MIN_ISR_BY_FACTOR: the topic's value is deleted
     uint8_t record_epochs[RECORDS_MAX]; // set by decisions_of
 };
 

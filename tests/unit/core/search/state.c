@@ -2,13 +2,18 @@
 // The first state, and the sets and logs that states are made of.
 #include "tests/unit/core/search/state.h"
 
+#include "core/metadata/min_isr.h"
+
 _Static_assert(BROKERS_MAX == 4 && RECORDS_MAX == 2, "set_count and the tables of names depend on both");
 
 struct state state_initial(void)
 {
-    broker_set three = set_of(0) | set_of(1) | set_of(2);
-    return (struct state){
-        .metadata = {.leader = 0, .last_leader = NOBODY, .replicas = three, .isr = three, .min_isr = 2}};
+    broker_set replicas = set_of(0) | set_of(1) | (bound.grows ? 0 : set_of(2));
+    return (struct state){.metadata = {.leader = 0,
+                                       .last_leader = NOBODY,
+                                       .replicas = replicas,
+                                       .isr = replicas,
+                                       .min_isr = bound.by_factor ? MIN_ISR_BY_FACTOR : 2}};
 }
 
 broker_set set_of_list(const broker_id *ids, int32_t count)

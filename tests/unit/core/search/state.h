@@ -55,7 +55,7 @@ struct metadata {
     bool recovering;
     bool uncompared; // see log_mark_uncompared
     bool has_survey;
-    uint8_t min_isr;
+    int8_t min_isr;    // or MIN_ISR_BY_FACTOR
     uint8_t uncounted; // replicas that do not count towards it
     struct replica_notes notes[BROKERS_MAX];
 
@@ -93,7 +93,7 @@ struct leadership {
     bool leads;
     bool is_current; // it has the controller's partition epoch
     bool recovering;
-    uint8_t min_isr;
+    int8_t min_isr;
     uint8_t uncounted;
     uint8_t epoch_start;
     broker_set replicas, isr;
@@ -142,7 +142,7 @@ struct state {
 };
 _Static_assert(_Alignof(struct state) == 1, "a state has no padding");
 
-// Three empty replicas are in sync, and their leader has not heard of its election yet.
+// The empty replicas are in sync, and their leader has not heard of its election yet.
 struct state state_initial(void);
 
 // Whether the broker leads in the controller's epoch.

@@ -5,6 +5,7 @@
 // yet, so a broker may act on old metadata, and a proposal may arrive, any number of steps later.
 #include "tests/unit/core/search/steps.h"
 
+#include "core/metadata/min_isr.h"
 #include "tests/unit/core/search/decisions.h"
 #include "tests/unit/core/search/real_replica.h"
 #include "tests/unit/core/search/steps_priv.h"
@@ -43,7 +44,8 @@ static void apply_decision(struct state *s, const struct decision *d)
         FOR_EACH_BROKER (id)
             s->replicas[id].leadership.is_current = false;
     s->history.loss_is_listed |= d->lists_loss;
-    bool forgets_others = m->min_isr == 1 || bound.without_elr;
+    bool forgets_others =
+        min_isr_effective(m->min_isr, set_count(m->replicas), m->uncounted) == 1 || bound.without_elr;
     if (m->leader != NOBODY)
         s->history.has_led_alone = set_count(m->isr) == 1 && (forgets_others || s->history.has_led_alone);
 }
@@ -150,10 +152,13 @@ static void change_min_isr(const struct taker *t, struct state s)
 {
     if (!steps__spend(&s.history.min_isr_changes, bound.min_isr_changes))
         return;
-    for (uint8_t min_isr = 1; min_isr <= 3; min_isr++)
+    for (int8_t min_isr = 1; min_isr <= 3; min_isr++)
         if (min_isr != s.metadata.min_isr)
             steps__ask(t, &s, (struct request){.kind = REQUEST_SET_MIN_ISR, .min_isr = min_isr},
                        "The operator sets min.insync.replicas to %d.", min_isr);
+    if (bound.by_factor && s.metadata.min_isr != MIN_ISR_BY_FACTOR)
+        steps__ask(t, &s, (struct request){.kind = REQUEST_SET_MIN_ISR, .min_isr = MIN_ISR_BY_FACTOR},
+                   "The operator deletes min.insync.replicas.");
 }
 
 static void move(const struct taker *t, struct state s)
@@ -161,8 +166,10 @@ static void move(const struct taker *t, struct state s)
     const struct metadata *m = &s.metadata;
     if (!steps__spend(&s.history.moves, bound.moves))
         return;
+    int fewest = bound.by_factor ? 1 : 2;
     for (broker_set target = 1; target <= set_of_all(); target++)
-        if (set_count(target) >= 2 && set_count(target) <= 3 && target != set_minus(m->replicas, m->removing))
+        if (set_count(target) >= fewest && set_count(target) <= 3 &&
+            target != set_minus(m->replicas, m->removing))
             steps__ask(t, &s, (struct request){.kind = REQUEST_MOVE, .brokers = target},
                        "The operator moves the partition to %s.", set_name(target));
     if ((m->adding | m->removing) != 0)

@@ -7,6 +7,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/strbuf.h"
+#include "core/metadata/min_isr.h"
 #include "tests/unit/core/search/reduction.h"
 #include "tests/unit/core/search/steps.h"
 
@@ -24,7 +25,9 @@ static void describe_controller(const struct state *s, struct strbuf *line)
         strbuf_add_str(line, "controller: no leader");
     else
         strbuf_printf(line, "controller: leader %d", m->leader);
-    strbuf_printf(line, ", ISR %s, minimum %d", set_name(m->isr), m->min_isr);
+    strbuf_printf(line, ", ISR %s, minimum %d%s", set_name(m->isr),
+                  min_isr_asked(m->min_isr, set_count(m->replicas) - m->uncounted),
+                  m->min_isr == MIN_ISR_BY_FACTOR ? " by the factor" : "");
     add_set(line, "ELR", m->elr);
     add_set(line, "fenced", m->fenced);
     add_set(line, "replicas", bound.moves > 0 ? m->replicas : 0);
