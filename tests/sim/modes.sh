@@ -12,6 +12,7 @@ sim_modes=(
     'sim-mirror       5  20 --mirror --faults-ms 15000'
     'sim-mistakes     5  20 --mistakes --faults-ms 30000'
     'sim-blackouts   13  50 --blackouts --faults-ms 12000'
+    'sim-growth       7  40 --growth --faults-ms 15000'
     'sim-unsynced     8  60 --unsynced'
     'sim-pauses      98 196 --pauses'
     'sim-slow        15  45 --slow'

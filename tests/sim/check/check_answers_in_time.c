@@ -115,6 +115,8 @@ static void check(const struct in_time *t, const struct sim_note *n)
     const struct bound *b = bound_of(p, n->request->api);
     if (t->well_us == 0 || n->request->since_us < t->well_us)
         return;
+    if (p->grows && !n->node->wanted) // it has left the cluster, and its machine may be off
+        return;
     mono_us slowest = (mono_us)p->net_us_max + p->zone_us + p->disk_us_max;
     mono_us most = (b->pause_ms + n->request->wait_ms) * 1000ull + b->calls * slowest;
     mono_us took = world_now(t->sim->world) - n->request->since_us;

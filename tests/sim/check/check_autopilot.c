@@ -61,11 +61,12 @@ static bool is_lost(const struct rounds *r, const struct image *img, const struc
     return (double)(now - r->away_since[id]) * fastest_clock(r->sim->plan) >= CLOCK_SLACK * 1000 * dead_ms;
 }
 
-// Brokers create the internal topics without a factor, and a mirror its copies. The clients name one.
-static void check_growth(struct rounds *r, const struct image *img, const struct pending_move *m)
+// Brokers create the internal topics without a factor, and a mirror its copies. The clients name one,
+// unless the plan grows.
+static void check_grown_topic(struct rounds *r, const struct image *img, const struct pending_move *m)
 {
     struct slice name = topic_name(image_topic(img, m->topic));
-    if (!topic_name_is_internal(name) && !r->sim->plan->mirror)
+    if (!topic_name_is_internal(name) && !r->sim->plan->mirror && !r->sim->plan->grows)
         sim_fail(r->sim, NAME, SLICE_FMT " gains replicas although its factor was named", SLICE_ARG(name));
     if (broker_list_missing(m->from, m->to) > 0)
         sim_fail(r->sim, NAME, SLICE_FMT "-%d loses a replica while it grows", SLICE_ARG(name), m->index);
@@ -84,7 +85,7 @@ static void check_move(struct rounds *r, const struct image *img, const struct p
         sim_fail(r->sim, NAME, "a move changes the number of replicas from %d to %d", m->from.count,
                  m->to.count);
     if (m->goal == AUTOPILOT_GROW)
-        check_growth(r, img, m);
+        check_grown_topic(r, img, m);
     for (int32_t i = 0; i < m->to.count; i++) {
         if (!broker_list_has(m->from, m->to.ids[i]) && !image_broker_active(image_broker(img, m->to.ids[i])))
             sim_fail(r->sim, NAME, "a replica goes to broker %d, which is away", m->to.ids[i]);

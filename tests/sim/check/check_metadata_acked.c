@@ -211,6 +211,9 @@ static bool is_automatic(const struct model *m, const struct config_event *e)
         return true; // its private state
     if (strstr(e->key, "replication.throttled"))
         return plan_is_replicated(m->sim->plan);
+    // Where no file states a minimum, an internal topic gives up the one with which a broker created it.
+    if (m->sim->plan->grows && e->removed && sim_topic_is_internal(e->name))
+        return strcmp(e->key, "min.insync.replicas") == 0;
     return m->sim->plan->elr && e->name[0] == 0 && strcmp(e->key, "min.insync.replicas") == 0;
 }
 

@@ -42,6 +42,7 @@ extern const struct sim_checker check_one_owner;
 extern const struct sim_checker check_coordinators_match_their_logs;
 extern const struct sim_checker check_move_plans;
 extern const struct sim_checker check_autopilot;
+extern const struct sim_checker check_growth;
 extern const struct sim_checker check_committed_reads;
 extern const struct sim_checker check_transactions_are_atomic;
 extern const struct sim_checker check_stable_offset;

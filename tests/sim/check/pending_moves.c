@@ -2,6 +2,7 @@
 // Reads the pending moves from an image.
 #include "tests/sim/check/pending_moves.h"
 
+#include "core/controller/moves/intent.h"
 #include "core/controller/moves/plan_store.h"
 
 struct pending_move *pending_moves(const struct image *img, struct arena *arena, int32_t *count)
@@ -37,4 +38,9 @@ bool autopilot_moves_partition(const struct image *img, const struct pending_mov
 bool move_plan_runs(const struct image *img)
 {
     return plan_read(img).state == MOVE_PLAN_RUNNING;
+}
+
+bool broker_was_emptied(const struct image *img, broker_id id)
+{
+    return intent_shedding(img, id).emptied;
 }

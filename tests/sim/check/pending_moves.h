@@ -18,5 +18,7 @@ struct pending_move *pending_moves(const struct image *img, struct arena *arena,
 // Whether the autopilot has a pending or running move of that partition.
 bool autopilot_moves_partition(const struct image *img, const struct pending_move *m, struct arena *arena);
 bool move_plan_runs(const struct image *img);
+bool broker_was_emptied(const struct image *img,
+                        broker_id id); // by an operator's moves, so it gets no replicas
 
 #endif

@@ -37,6 +37,7 @@ const struct sim_checker *const sim_checker_table[] = {
     &check_move_plans,
     &check_move_room,
     &check_autopilot,
+    &check_growth,
     &check_mirror_stops,
     // tiered storage
     &check_local_data_goes_after_commit,

@@ -57,7 +57,7 @@ static void add_transactions(struct strbuf *b, const struct plan *p)
 {
     add_number(b, "transaction.max.timeout.ms", SIM_TXN_TIMEOUT_MS);
     add_number(b, "transaction.state.log.num.partitions", SIM_TXN_STATE_PARTITIONS);
-    add_number(b, "transaction.state.log.min.isr", p->min_isr);
+    add_number(b, "transaction.state.log.min.isr", plan_stated_min_isr(p));
     add_number(b, "transaction.abort.timed.out.transaction.cleanup.interval.ms", 500);
 }
 
@@ -73,7 +73,7 @@ static void add_share_groups(struct strbuf *b, const struct plan *p)
     if (!p->retries_jobs)
         add_number(b, "group.share.delivery.count.limit", SIM_SHARE_DELIVERY_LIMIT);
     add_number(b, "group.share.partition.max.record.locks", p->seed % 2 ? 100 : 2000);
-    add_number(b, "share.coordinator.state.topic.min.isr", p->min_isr);
+    add_number(b, "share.coordinator.state.topic.min.isr", plan_stated_min_isr(p));
     strbuf_add_str(b, "errors.deadletterqueue.topic.name.prefix=" SIM_SHARE_DEAD_LETTERS "\n"
                       "share.coordinator.state.topic.num.partitions=2\n"
                       "share.coordinator.snapshot.update.records.per.snapshot=20\n"
@@ -124,7 +124,8 @@ void cluster_write_properties(struct sim_node *n)
     if (!plan_syncs_by_default(p))
         strbuf_add_str(b, "log.flush.interval.messages=9223372036854775807\n");
     // Without the key, a plan with `min-isr 1` and three replicas would have a minimum of 2.
-    add_number(b, "min.insync.replicas", plan_has_group(p) || plan_has_transactions(p) ? p->min_isr : 1);
+    if (!p->grows)
+        add_number(b, "min.insync.replicas", plan_has_group(p) || plan_has_transactions(p) ? p->min_isr : 1);
     if (plan_has_transactions(p))
         add_transactions(b, p);
     if (plan_has_group(p) || plan_has_transactions(p))

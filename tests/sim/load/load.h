@@ -43,6 +43,7 @@ void sim_load_alter_mirror(struct sim_load *l, int action, bool failback);
 void sim_load_exclude_from_mirror(struct sim_load *l, struct slice mirror, const char *pattern);
 bool sim_load_awaits_undo(const struct sim_load *l);    // of the topic that was deleted by mistake
 bool sim_load_awaits_removed(const struct sim_load *l); // records that were trimmed or expired by mistake
+bool sim_load_retires_broker(const struct sim_load *l); // a drain or an unregistration has no outcome yet
 bool sim_load_removes_voter(
     const struct sim_load *l); // a request to remove one has left, and it may still be carried out
 struct world_host *sim_load_operator_host(const struct sim_load *l);

@@ -116,7 +116,7 @@ static void send_create(struct operation *op)
     kp_create_topics_request_creatable_topic_init(&t);
     t.name = slice_str(op->admin.topic);
     t.num_partitions = op->admin.placed ? -1 : op->admin.partitions;
-    t.replication_factor = op->admin.placed ? -1 : (int16_t)plan->replicas;
+    t.replication_factor = op->admin.placed ? -1 : plan_stated_factor(plan);
     int32_t brokers[TOPICS_PARTITIONS_MAX][PLAN_NODES_MAX];
     for (int32_t i = 0; op->admin.placed && i < op->admin.partitions; i++) {
         plan_place(plan, op->admin.placed, i, brokers[i], plan->replicas);
@@ -134,7 +134,7 @@ static void send_create(struct operation *op)
         configs[t.configs_count].name = slice_str("flush.messages");
         configs[t.configs_count++].value = slice_str("1");
     }
-    if (plan->min_isr > 1) {
+    if (plan_stated_min_isr(plan) > 1) {
         (void)snprintf(min_isr, sizeof min_isr, "%u", plan->min_isr);
         configs[t.configs_count].name = slice_str("min.insync.replicas");
         configs[t.configs_count++].value = slice_str(min_isr);

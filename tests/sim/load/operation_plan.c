@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Drains and rebalances. Like kraft-admin, the operator runs the planner and hands the moves to the
 // controller.
+#include "core/controller/default_factor.h"
 #include "core/controller/moves/controller_moves.h"
 #include "core/controller/moves/drain.h"
 #include "core/planner/planner.h"
@@ -27,6 +28,16 @@ static void list_brokers(const struct operation *op, const struct image *img, st
     in->brokers = brokers;
 }
 
+// As factor_after_drain in kraft-admin: a topic that follows the cluster gives up the replicas for which no
+// broker remains, and one that is only down is waited for. Returns 0 if the partition keeps its factor.
+static int32_t factor_after_drain(const struct image *img, broker_id drained, struct broker_list replicas)
+{
+    int32_t remaining = 0;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(img, b)) != NULL;)
+        remaining += b->id != drained && (broker_list_has(replicas, b->id) || !drain__why_closed(img, b->id));
+    return broker_list_has(replicas, drained) && remaining < replicas.count ? remaining : 0;
+}
+
 // Fills in the moves of the request; false if too few brokers would remain.
 static bool plan_moves(const struct operation *op, const struct image *img, struct arena *arena,
                        struct kp_alter_move_plan_request *m)
@@ -48,6 +59,9 @@ static bool plan_moves(const struct operation *op, const struct image *img, stru
                                            .size = REPLICA_BYTES,
                                            .replicas = reassignment__target(arena, p),
                                            .isr = PARTITION_LIST(p, isr)};
+            struct planner_partition *added = &in.partitions[in.partitions_count - 1];
+            if (topic_follows_cluster(img, topic_id(t)))
+                added->factor = factor_after_drain(img, op->admin.broker, added->replicas);
         }
     }
     if (!planner_run(&in, arena))

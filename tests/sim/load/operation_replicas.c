@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Admin requests that move leaders and replicas.
+#include "core/metadata/image.h"
 #include "core/protocol/gen/alter_partition_reassignments_request.h"
 #include "core/protocol/gen/alter_partition_reassignments_response.h"
 #include "core/protocol/gen/alter_replica_log_dirs_request.h"
@@ -41,6 +42,15 @@ static int reassigned(struct operation *op, const void *answer)
     return one ? m->responses[0].partitions[0].error_code : KE_UNKNOWN_SERVER_ERROR;
 }
 
+static uint32_t present_factor(const struct operation *op)
+{
+    struct sim_node *active = sim_cluster_active(op->client->load->sim->cluster);
+    const struct image_topic *t =
+        active ? image_topic_named(sim_node_image(active), slice_str(op->admin.topic)) : NULL;
+    const struct image_partition *p = t ? topic_partition(t, existing_partition(op)) : NULL;
+    return p ? (uint32_t)(p->replicas_count - p->removing_count) : 1;
+}
+
 // Most requests keep the replication factor; some change it, and some cancel the running move.
 void operation_send_reassign(struct operation *op)
 {
@@ -51,6 +61,8 @@ void operation_send_reassign(struct operation *op)
     // Nothing protects a single replica from its clock or its disk.
     if (count < plan->replicas && (plan->keeps_promises || plan_has_event(plan, PLAN_CLOCK_WRONG)))
         count = plan->replicas;
+    if (plan->grows) // another count would name the factor, and is refused
+        count = present_factor(op);
     bool cancel = client_chance(c, 15);
     broker_id replicas[PLAN_NODES_MAX];
     plan_place(plan, client_random(c), 0, replicas, count);
@@ -61,7 +73,7 @@ void operation_send_reassign(struct operation *op)
     struct kp_alter_partition_reassignments_request_reassignable_topic t = {
         .name = slice_str(op->admin.topic), .partitions = &p, .partitions_count = 1};
     struct kp_alter_partition_reassignments_request m = {.timeout_ms = OPERATION_SERVER_MS,
-                                                         .allow_replication_factor_change = true,
+                                                         .allow_replication_factor_change = !plan->grows,
                                                          .topics = &t,
                                                          .topics_count = 1};
     operation_ask(op, topics_any_broker(&c->topics), KP_API_ALTER_PARTITION_REASSIGNMENTS, 1, &m, reassigned);

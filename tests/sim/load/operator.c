@@ -157,6 +157,14 @@ bool operator_removes_voter(const struct client *c)
     return client_now_ms(c) < state_of(c)->removal_ms;
 }
 
+bool sim_load_retires_broker(const struct sim_load *l)
+{
+    for (const struct operation *op = state_of(l->operator_client)->first; op; op = op->next)
+        if (op->admin.kind == ADMIN_DRAIN || op->admin.kind == ADMIN_UNREGISTER)
+            return true;
+    return false;
+}
+
 static void work(struct client *c)
 {
     for (struct operation *op = state_of(c)->first, *next; op; op = next) {
@@ -214,6 +222,7 @@ static void draw_placement(struct operation *op)
     bool placed = (op->client->load->sim->plan->pause_ms || client_chance(op->client, 50)) &&
                   op->admin.partitions <= TOPICS_PARTITIONS_MAX;
     placed &= !op->client->load->sim->plan->latency_ms; // the controller spreads them evenly
+    placed &= !op->client->load->sim->plan->grows;      // that would name a factor
     op->admin.placed = placed ? client_random(op->client) | 1 : 0;
 }
 

@@ -74,7 +74,7 @@ static void create_dead_letter_topic(struct dispatcher *d)
     struct kp_create_topics_request_creatable_topic t = {.name = SLICE_LIT(SIM_SHARE_DEAD_LETTERS),
                                                          .num_partitions = LETTER_PARTITIONS,
                                                          .replication_factor =
-                                                             (int16_t)sim_of(d)->plan->replicas,
+                                                             plan_stated_factor(sim_of(d)->plan),
                                                          .configs = &enable,
                                                          .configs_count = 1};
     struct kp_create_topics_request q = {.topics = &t, .topics_count = 1, .timeout_ms = CREATE_PAUSE_MS};

@@ -93,7 +93,10 @@ unsigned topics_any_broker(const struct topics *t)
     for (unsigned i = drawn; i <= drawn + count; i++) {
         node =
             t->brokers_count > 0 ? (unsigned)t->brokers[i % count] - 1 : plan_nodes(p) - count + (i % count);
-        if (!t->client->wire.conns[node][0].has_timed_out)
+        // The bootstrap list names the brokers that the cluster has now, as a name in DNS would.
+        bool is_listed =
+            t->brokers_count > 0 || sim_cluster_node(t->client->load->sim->cluster, node)->wanted;
+        if (is_listed && !t->client->wire.conns[node][0].has_timed_out)
             break;
     }
     return node;

@@ -136,7 +136,10 @@ enum plan_mode {
     X(REBALANCE, "rebalance", "replicas are rebalanced; a: the running plan is cancelled")                   \
     X(LOG_DIR_MOVE, "log-dir-move",                                                                          \
       "broker node moves topic number a, partition b to a drawn log directory")                              \
-    X(DEMOTE, "demote", "broker node is demoted for maintenance; a: its demotion is ended")
+    X(DEMOTE, "demote", "broker node is demoted for maintenance; a: its demotion is ended")                  \
+    /* only with --growth */                                                                                 \
+    X(JOIN, "join", "broker node starts for the first time")                                                 \
+    X(LEAVE, "leave", "broker node is drained, stopped and unregistered; a: once all topics have grown")
 
 enum plan_kind {
 #define PLAN_KIND_ENUM(name, word, what) PLAN_##name,
@@ -298,6 +301,7 @@ struct plan {
     bool forgets;              // the coordinators have little memory, and an application fills it with names
     bool backfills;            // producers date their records back beyond producer.id.expiration.ms
     bool retries_jobs;         // the share group has neither a delivery limit nor a dead-letter topic
+    bool grows;                // no file or client names a factor or a minimum, and brokers join and leave
     bool elr;                  // eligible leader replicas (KIP-966)
     bool tiered;               // every topic of the clients is
     uint32_t local_ms;         // their local.retention.ms
@@ -314,6 +318,7 @@ struct plan {
     uint32_t mild_ms;          // for which an ISR may be short (runner/mild.c); 0: the faults are not mild
     bool keeps_leaders;        // they are so mild that no leader may move either
     uint32_t lone_broker;      // the id of the only one in a second rack; 0: there are no racks
+    bool watchdogs;            // they see a stuck disk, as they always do with latency_ms or pause_ms
     bool appends_block;        // see WORLD_APPENDS_BLOCK
                                // With pause_ms the faults come in rounds (runner/pauses.c).
     uint32_t pause_ms;         // no round may stall the producer for longer; 0: there are none
@@ -363,6 +368,7 @@ struct plan_filter {
     bool draws_features;          // each seed draws them instead (plan_features.h)
     bool pauses;                  // a scenario of plan_pauses.h; nothing else applies
     bool slow;                    // a scenario of plan_slow.c; only faults_ms applies
+    bool grows;                   // see the plan; it has no feature but, in some plans, a share group
     bool unsynced;                // syncing is turned off, at least at first; goes with all the others
     bool break_limits;            // PLAN_BREAK
 };
@@ -399,6 +405,15 @@ uint32_t plan_brokers(const struct plan *p); // combined nodes included
 static inline bool plan_is_replicated(const struct plan *p)
 {
     return p->replicas > 1;
+}
+// What files and clients say of the copies; 0 and -1 where they leave that to the cluster.
+static inline uint32_t plan_stated_min_isr(const struct plan *p)
+{
+    return p->grows ? 0 : p->min_isr;
+}
+static inline int16_t plan_stated_factor(const struct plan *p)
+{
+    return (int16_t)(p->grows ? -1 : (int)p->replicas);
 }
 // Does it stay within what a cluster must survive (PLAN_SURVIVE)? NULL, or why not. *event: the one that does
 // not fit, -1: a setting; may be NULL. The run looks again when the time of an event comes.

@@ -309,6 +309,9 @@ static bool makes_sense(const struct plan *p, enum plan_kind k)
         return false;
     if (p->mistakes && (needs_repair(k) || k == PLAN_STOP)) // plan_mistakes.c adds its own
         return false;
+    // plan_growth.c decides which brokers there are. Nothing protects a single replica from its clock.
+    if (p->grows && (k == PLAN_DRAIN || k == PLAN_UNREGISTER || k == PLAN_CLONE || k == PLAN_CLOCK_WRONG))
+        return false;
     switch (k) {
     case PLAN_VOTER_ADD:
     case PLAN_VOTER_REMOVE:
@@ -319,7 +322,9 @@ static bool makes_sense(const struct plan *p, enum plan_kind k)
         return p->mirror || p->clients_count < PLAN_CLIENTS_MAX;
     case PLAN_MISTAKE:
     case PLAN_DEMOTE:
-    case PLAN_SITE_LINK: // plan_mistakes.c, plan_slow.c and plan_mirror.c draw these
+    case PLAN_JOIN:
+    case PLAN_LEAVE:
+    case PLAN_SITE_LINK: // plan_mistakes.c, plan_slow.c, plan_growth.c and plan_mirror.c draw these
     case PLAN_MIRROR:
         return false;
     case PLAN_LEADER_MOVE:
@@ -460,5 +465,8 @@ void plan_make_events(struct plan *p, const struct plan_filter *f)
         plan_make_blackouts(&m, f);
     if (plan_has_transactions(p))
         move_transactional_topic(&m);
+    m.random = plan_random_make(p->seed, "growth");
+    if (p->grows)
+        plan_make_growth(&m);
     plan_put_in_order(p);
 }

@@ -289,6 +289,28 @@ static void draw_blackouts(struct plan *p, struct plan_random *r, const struct p
         draw_transactions(p, r);
 }
 
+// Controllers apart, or one that is the first broker too. The plan's factor and minimum are what the cluster
+// must come to by itself. Most plans have every kind of client, and an autopilot that looks more often.
+static void draw_growth(struct plan *p, struct plan_random *r)
+{
+    p->grows = true;
+    p->replicas = PLAN_FULL_FACTOR;
+    p->min_isr = 2;
+    if (p->combined) {
+        p->controllers = 1;
+        p->observers = 0;
+    }
+    p->brokers = PLAN_FULL_FACTOR - p->combined + (plan_chance(r, 30) ? (uint32_t)plan_between(r, 1, 2) : 0);
+    if (plan_chance(r, 75))
+        p->autopilot_ms = (uint32_t)plan_scaled(r, 100, 1000);
+    if (plan_chance(r, 20))
+        draw_share_group(p, r);
+    if (!plan_has_group(p) && p->clients_count + 4 <= PLAN_CLIENTS_MAX && plan_chance(r, 50))
+        draw_group(p, r);
+    if (!plan_has_transactions(p) && p->clients_count + 4 <= PLAN_CLIENTS_MAX && plan_chance(r, 50))
+        draw_transactions(p, r);
+}
+
 static void draw_epochs(struct plan *p, struct plan_random *r)
 {
     for (struct plan_client *c = p->clients; c < p->clients + p->clients_count; c++) {
@@ -378,8 +400,8 @@ static void make(struct plan *p, uint64_t seed, const struct plan_filter *f)
         p->observers = 0;
     }
     r = plan_random_make(seed, "replication");
-    if ((plan_chance(&r, 50) || f->replicated || wants(f, PLAN_AUTOPILOT) || wants(f, PLAN_MIRRORED) ||
-         p->mistakes) &&
+    if ((plan_chance(&r, 50) || f->replicated || f->grows || wants(f, PLAN_AUTOPILOT) ||
+         wants(f, PLAN_MIRRORED) || p->mistakes) &&
         p->mode == PLAN_SURVIVE)
         draw_replication(p, &r);
     r = plan_random_make(seed, "group");
@@ -400,6 +422,9 @@ static void make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     r = plan_random_make(seed, "syncing");
     if (wants(f, PLAN_BLACKOUTS))
         draw_blackouts(p, &r, f);
+    r = plan_random_make(seed, "growing cluster");
+    if (f->grows)
+        draw_growth(p, &r);
     r = plan_random_make(seed, "epochs");
     draw_epochs(p, &r);
     r = plan_random_make(seed, "producer habits");

@@ -34,6 +34,8 @@ static inline bool plan_keeps_its_disks(const struct plan *p)
 void plan_make_combined(struct plan_maker *m);
 // Power cuts of a whole cluster that syncs (plan_blackouts.c).
 void plan_make_blackouts(struct plan_maker *m, const struct plan_filter *f);
+// Brokers that join and leave (plan_growth.c).
+void plan_make_growth(struct plan_maker *m);
 // What an operator gets wrong (plan_mistakes.c).
 void plan_make_mistakes(struct plan_maker *m);
 

@@ -63,6 +63,7 @@ static const struct setting settings[] = {
     FLAG("backfills", backfills),
     FLAG("retries-jobs", retries_jobs),
     FLAG("mistakes", mistakes),
+    FLAG("grows", grows),
     FLAG("elr", elr),
     FLAG("tiered", tiered),
     NUMBER("local-ms", local_ms, 0, 3600000),
@@ -75,6 +76,7 @@ static const struct setting settings[] = {
     NUMBER("mild-ms", mild_ms, 0, 600000),
     FLAG("keeps-leaders", keeps_leaders),
     NUMBER("lone-broker", lone_broker, 0, PLAN_NODES_MAX),
+    FLAG("watchdogs", watchdogs),
     FLAG("appends-block", appends_block),
     NUMBER("pause-ms", pause_ms, 0, 600000),
     NUMBER("named-ms", named_ms, 0, 600000),
@@ -427,6 +429,9 @@ static const char *whole(const struct plan *p)
         if ((e->node <= PLAN_NODE_LEADER || e->other <= PLAN_NODE_LEADER) &&
             !(p->pause_ms && plan_kind_is_fault(e->kind)))
             return "a leader or follower is named outside of the rounds of pause-ms";
+        if ((e->kind == PLAN_JOIN || e->kind == PLAN_LEAVE) &&
+            !(p->grows && e->node >= 0 && !plan_is_controller(p, e->node)))
+            return "only a broker that is no controller joins or leaves, and only in a plan that grows";
         if (!p->mirror && (e->site || e->kind == PLAN_SITE_LINK || e->kind == PLAN_MIRROR))
             return "an event of a second cluster that is not there";
         if (i > 0 && e->at_ms == e[-1].at_ms && e->id == e[-1].id)

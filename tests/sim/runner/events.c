@@ -774,6 +774,9 @@ void run_event(struct run *r, const struct plan_event *e)
         on_move_look(r, (void *)(uintptr_t)e, run_now_ms(r) + MOVE_WAIT_MS);
     } else if (plan_kind_is_fault(e->kind)) {
         run_fault(r, e);
+    } else if (e->kind == PLAN_JOIN || e->kind == PLAN_LEAVE) {
+        done(r, e, target(r, e));
+        run_growth_event(r, e, target(r, e));
     } else if (e->kind == PLAN_LEADER_MOVE) {
         leader_move(r, e);
     } else if (e->kind == PLAN_UNREGISTER) {

@@ -29,6 +29,8 @@ static const char usage[] =
     "  --mirror          two clusters, a mirror, promotions and failbacks (not with --share)\n"
     "  --mistakes        an operator who errs and follows only health (not with --mirror)\n"
     "  --blackouts       power cuts of all nodes, every few seconds\n"
+    "  --growth          no settings for copies; one broker becomes three or more, and fewer again\n"
+    "                    (with no other mode)\n"
     "  --break           faults beyond what a cluster must survive: loss must be reported, never silent\n"
     "                    (with no other mode)\n"
     "  --pauses          the pauses that docs/prepare/failover.md promises, a scenario for each seed\n"
@@ -144,6 +146,8 @@ static bool read_mode(struct options *o, const char *name)
         f->features |= plan_feature_bit(feature);
     else if (strcmp(name, "--break") == 0)
         f->break_limits = true;
+    else if (strcmp(name, "--growth") == 0)
+        f->grows = true;
     else if (strcmp(name, "--slow") == 0)
         f->slow = true;
     else if (strcmp(name, "--pauses") == 0)
@@ -234,7 +238,7 @@ static void read_option(struct options *o, const char *name, const char *value)
 
 // ---- options that would be dropped
 #define FEATURES "--share --tiered --autopilot --mirror --mistakes --blackouts "
-#define MODES FEATURES "--plain --replicated --break --pauses --slow "
+#define MODES FEATURES "--plain --replicated --growth --break --pauses --slow "
 #define SEEDS "--seed --seeds --first --minutes "
 
 static const struct {
@@ -242,6 +246,7 @@ static const struct {
     const char *others; // that cannot go with it, each followed by a space
 } conflicts[] = {
     {"--plain", FEATURES},
+    {"--growth", MODES},
     {"--break", MODES},
     {"--slow", MODES "--fault "},
     {"--pauses", MODES "--fault --faults-ms "},

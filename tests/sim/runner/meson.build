@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-sim_runner_lib = static_library('sim_runner', files('advice.c', 'batch.c', 'capacity.c', 'child.c', 'clone.c', 'closed_port.c', 'copy.c', 'damage.c', 'events.c', 'faulty_nodes.c', 'fetcher_widths.c', 'health.c', 'hung_disk.c', 'large_zones.c', 'life.c', 'loss.c', 'mild.c', 'mirror.c', 'mirror_advice.c', 'mirror_reversal.c', 'mistakes.c', 'outage.c', 'pauses.c', 'promises.c', 'recovery.c', 'repair.c', 'replays.c', 'second_failure.c', 'service.c', 'shrink.c', 'sim.c', 'slow.c', 'trace.c', 'truth.c', 'voter_damage.c'),
+sim_runner_lib = static_library('sim_runner', files('advice.c', 'batch.c', 'capacity.c', 'child.c', 'clone.c', 'closed_port.c', 'copy.c', 'damage.c', 'events.c', 'faulty_nodes.c', 'fetcher_widths.c', 'growth.c', 'health.c', 'hung_disk.c', 'large_zones.c', 'life.c', 'loss.c', 'mild.c', 'mirror.c', 'mirror_advice.c', 'mirror_reversal.c', 'mistakes.c', 'outage.c', 'pauses.c', 'promises.c', 'recovery.c', 'repair.c', 'replays.c', 'second_failure.c', 'service.c', 'shrink.c', 'sim.c', 'slow.c', 'trace.c', 'truth.c', 'voter_damage.c'),
   include_directories: root_inc, implicit_include_directories: false, override_options: test_options,
   dependencies: [sim_cluster_dep, sim_check_dep, sim_load_dep, plan_dep])
 sim_runner_dep = declare_dependency(link_with: sim_runner_lib, include_directories: root_inc,

@@ -4,6 +4,7 @@
 // Power cuts and failed calls cost nothing where every topic syncs. Otherwise only one broker at a time may
 // lose data, and only while each of its partitions has another whole replica. It is the *victim* until its
 // faults are over and it is in sync again.
+#include "tests/sim/check/growth.h"
 #include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/cluster/replica.h"
 #include "tests/sim/runner/runner.h"
@@ -62,7 +63,9 @@ static bool others_are_whole(struct run *r, const struct sim_node *n)
             broker_id id = partition_replicas(ip)[k];
             has_another = id != n->id && replica_set_must_hold(&p->replicas, id);
         }
-        if (!has_another)
+        // Fewer replicas acknowledge a record that only one of them has, so the manual promises them nothing.
+        bool is_few = r->sim.plan->grows && ip && partition_has_replica(ip, n->id) && !growth_is_full(ip);
+        if (!has_another || is_few)
             return false;
     }
     return true;

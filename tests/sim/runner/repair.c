@@ -296,6 +296,7 @@ void run_repair_tick(struct run *r)
     }
     elect_where_disks_are_lost(r);
     run_loss_tick(r);
+    run_growth_tick(r);
     for (unsigned i = 0; i < sim_cluster_count(r->sim.cluster); i++) {
         struct sim_node *n = sim_cluster_node(r->sim.cluster, i);
         struct run_node *x = run_node_of(r, n);
@@ -330,6 +331,8 @@ const char *run_repair_open(struct run *r)
         return "a move plan has not ended";
     if (run_mistake_open(r))
         return run_mistake_open(r);
+    if (run_growth_open(r))
+        return run_growth_open(r);
     const char *damage = run_damage_open(r);
     return damage ? damage : open_copy(r);
 }

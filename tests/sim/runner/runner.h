@@ -53,42 +53,43 @@ struct run_examination {
 // A node as the executor sees it.
 struct run_node {
     struct run_examination examination;
-    struct vfs_watch_ages hung; // of the calls that wait for its stuck disk
-    mono_us faulty_us;          // when it last had a fault
-    mono_us pause_ends_us;      // of its last pause that was more than a stall
-    bool displaced;             // it was unregistered, or a copy of it has run
-    uint64_t died_ms;           // when its registered process ended; 0: it runs
-    bool has_stopped;           // it was asked to, at some time
-    bool down_to_end;           // it shall stay down until the end of the faults
-    bool forgotten;             // it stays down until health tells the operator to start it
-    bool held;                  // it stays down for a recovery of the quorum, or a restore
-    uint64_t restart;           // number of the restart that is due; an older one does nothing
-    uint64_t call_down_ms;      // how long it stays down when it dies at a call
-    uint64_t start_calls;       // its next start loses power at this disk call; 0: it does not
-    uint64_t power_cut_in;      // the life in which it is to lose power at a disk call; 0: none
-    bool disturbed;             // a fault of this life may keep it from proving that its logs are whole
-    bool was_disturbed;         // the same of an earlier life, since it last served
-    bool has_failed;            // a log directory has, since its last clean stop
-    bool journal_hit;           // a fault has changed its journal
-    bool replay_met_fault;      // its last incomplete replay of a journal has met a damaged or rotten log
-    bool journal_unreported;    // it has a damaged journal, and has not said so
-    uint64_t stop_down_ms;      // how long after an orderly stop
-    int64_t jumped_ms;          // sum of its clock jumps
-    bool lost;                  // PLAN_BREAK: its disk was hit and is not whole again
-    bool wiped;                 // PLAN_BREAK: other voters refuse it, since nobody told them of its disk
-    bool told_of_new_disk;      // its last start had --disk-replaced
-    bool rots;                  // wrong bytes are read now
-    bool rotten;                // rot may have stayed on its disk
-    bool rotted;                // one of its disks did, which may come back
-    bool old;                   // its disk is an older one, or was wiped: others may refuse it
-    bool saved_alone;           // it was the only voter when its disk was saved
-    uint64_t saved_voters;      // who the voters were then; 0: not known
-    uint64_t faults[5];         // faults of the disk that are under way, by enum run_disk_fault
-    bool served;                // it came to serve in this life
-    uint64_t failed_at_start;   // calls that failed by rule before this life
-    unsigned bad_starts;        // in a row that were refused on a rotten disk
-    bool replace;               // its disk is damaged for good: it gets a new one when that is safe
-    bool joins;                 // it was a voter of a dynamic quorum and is to be one again
+    struct vfs_watch_ages hung;     // of the calls that wait for its stuck disk
+    mono_us faulty_us;              // when it last had a fault
+    mono_us pause_ends_us;          // of its last pause that was more than a stall
+    bool displaced;                 // it was unregistered, or a copy of it has run
+    uint64_t died_ms;               // when its registered process ended; 0: it runs
+    bool has_stopped;               // it was asked to, at some time
+    bool down_to_end;               // it shall stay down until the end of the faults
+    bool forgotten;                 // it stays down until health tells the operator to start it
+    bool held;                      // it stays down for a recovery of the quorum, or a restore
+    uint64_t restart;               // number of the restart that is due; an older one does nothing
+    uint64_t call_down_ms;          // how long it stays down when it dies at a call
+    uint64_t start_calls;           // its next start loses power at this disk call; 0: it does not
+    uint64_t power_cut_in;          // the life in which it is to lose power at a disk call; 0: none
+    bool disturbed;                 // a fault of this life may keep it from proving that its logs are whole
+    bool was_disturbed;             // the same of an earlier life, since it last served
+    bool has_failed;                // a log directory has, since its last clean stop
+    bool journal_hit;               // a fault has changed its journal
+    bool replay_met_fault;          // its last incomplete replay of a journal has met a damaged or rotten log
+    bool journal_unreported;        // it has a damaged journal, and has not said so
+    uint64_t stop_down_ms;          // how long after an orderly stop
+    int64_t jumped_ms;              // sum of its clock jumps
+    bool lost;                      // PLAN_BREAK: its disk was hit and is not whole again
+    bool wiped;                     // PLAN_BREAK: other voters refuse it, since nobody told them of its disk
+    bool told_of_new_disk;          // its last start had --disk-replaced
+    bool rots;                      // wrong bytes are read now
+    bool rotten;                    // rot may have stayed on its disk
+    bool rotted;                    // one of its disks did, which may come back
+    bool old;                       // its disk is an older one, or was wiped: others may refuse it
+    bool saved_alone;               // it was the only voter when its disk was saved
+    uint64_t saved_voters;          // who the voters were then; 0: not known
+    uint64_t faults[5];             // faults of the disk that are under way, by enum run_disk_fault
+    bool served;                    // it came to serve in this life
+    uint64_t failed_at_start;       // calls that failed by rule before this life
+    unsigned bad_starts;            // in a row that were refused on a rotten disk
+    bool replace;                   // its disk is damaged for good: it gets a new one when that is safe
+    bool joins;                     // it was a voter of a dynamic quorum and is to be one again
+    const struct plan_event *leave; // by which it is to leave the cluster; NULL: none, or it has left
     const struct plan_event *new_disk; // lost its disk by this event; the next one is still to come
     uint64_t asked_ms;                 // when the operator was last asked to change the voters for it
     uint64_t offline_ms;               // since when a directory of the running broker is offline; 0: none is
@@ -170,6 +171,8 @@ struct run {
     char gone_logs[4096];           // the same of those that a broker found empty or missing
     char recopied_logs[4096];       // and of those that a follower gave up because its leader began earlier
     struct sim_node *victim;        // see promises.c; NULL: none yet
+    struct sim_node *leaving;       // see growth.c; NULL: none does now
+    uint64_t growth_asked_ms;       // when its operator last sent a request
     bool faults_over;               // everything was healed
     uint64_t last_us, same_time;    // hang: events at one time
     uint64_t leaderless_ms;         // since when the operator waits before unclean elections
@@ -260,6 +263,11 @@ void run_mild_tick(struct run *r);
 void run_second_failure_note(struct run *r, const struct sim_note *n);
 // promises.c: whether the plan allows this event on that node now.
 bool run_promises_allow(struct run *r, const struct plan_event *e, struct sim_node *n);
+// growth.c: PLAN_JOIN and PLAN_LEAVE.
+void run_growth_prepare(struct run *r); // before the nodes start
+void run_growth_event(struct run *r, const struct plan_event *e, struct sim_node *n);
+void run_growth_tick(struct run *r);
+const char *run_growth_open(struct run *r); // a broker or a partition that is not through; NULL: none
 // mistakes.c: PLAN_MISTAKE, and what of it is not undone yet; NULL: nothing.
 void run_mistake(struct run *r, const struct plan_event *e, struct sim_node *n);
 const char *run_mistake_open(struct run *r);

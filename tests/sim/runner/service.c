@@ -196,12 +196,17 @@ static mono_us coordinators_since(struct run *r)
                                   plan_has_transactions(p) ? SIM_TXN_STATE_TOPIC : NULL,
                                   plan_has_share_group(p) ? "__share_group_state" : NULL};
     uint64_t brokers = (1ULL << plan_nodes(p)) - (1ULL << (plan_nodes(p) - plan_brokers(p)));
-    mono_us since = later(r->service.quorum_us, sound_since(r, brokers, ((int)plan_brokers(p) / 2) + 1));
+    for (unsigned i = 0; p->grows && i < plan_nodes(p); i++) // it has not joined yet, or has left
+        if (!sim_cluster_node(r->sim.cluster, i)->wanted &&
+            !image_broker(sim_committed(&r->sim), (broker_id)i + 1))
+            brokers &= ~(1ULL << i);
+    int count = __builtin_popcountll(brokers);
+    mono_us since = later(r->service.quorum_us, sound_since(r, brokers, (count / 2) + 1));
     for (size_t i = 0; i < sizeof topics / sizeof *topics; i++)
         if (topics[i])
             since = later(since, image_topic_named(sim_committed(&r->sim), slice_str(topics[i]))
                                      ? topic_since(r, topics[i], -1)
-                                     : sound_since(r, brokers, (int)plan_brokers(p)));
+                                     : sound_since(r, brokers, count));
     return plan_has_transactions(p) ? later(since, topic_since(r, PLAN_TXN_TOPIC_NAME, -1)) : since;
 }
 

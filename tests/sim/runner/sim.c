@@ -206,7 +206,9 @@ static void on_plan_event(struct run *r, void *data, uint64_t number)
 
 static void on_start(struct run *r, void *data, uint64_t number)
 {
-    sim_node_start(data);
+    struct sim_node *n = data;
+    if (n->wanted)
+        sim_node_start(n);
 }
 
 static void end_early(struct run *r) __attribute__((noreturn));
@@ -233,6 +235,7 @@ static void start_site(struct run *r)
 {
     struct sim *s = &r->sim;
     const struct plan *p = s->plan;
+    run_growth_prepare(r);
     for (unsigned i = 0; i < sim_cluster_count(s->cluster); i++)
         run_after(r, plan_between(&r->random, 0, 300), on_start, sim_cluster_node(s->cluster, i), 0);
     for (size_t i = 0; i < p->events_count; i++) {
@@ -253,10 +256,10 @@ static void begin(struct run *r)
     s->world = world_new(p->seed);
     world_set_times(s->world, &times);
     run_size_zones(r);
-    if (p->latency_ms) {
+    if (p->latency_ms)
         world_set_disks(s->world, p->appends_block ? WORLD_APPENDS_BLOCK : WORLD_CALLS_WAIT);
+    if (p->latency_ms || p->watchdogs)
         run_show_hung_disks(r);
-    }
     if (r->report && r->report->same_as)
         world_shake_memory(s->world, (uint64_t)getpid());
     if (s->trace || (r->report && r->report->keep_lines))

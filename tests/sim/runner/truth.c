@@ -704,7 +704,7 @@ static bool must_go(struct run *r, const struct finding *f)
     switch (f->type - problem_types) {
     case PROBLEM_SINGLE_REPLICA:
         check_advised_replicas(r, &f->subject);
-        return false;
+        return r->sim.plan->grows;
     case PROBLEM_DEFAULTS_DIFFER:
         return !r->sim.plan->uneven;
     case PROBLEM_FORGOTTEN_EARLY: // it ends after an hour
@@ -714,7 +714,7 @@ static bool must_go(struct run *r, const struct finding *f)
     case PROBLEM_MEMORY_FULL:
         return !strstr(f->detail, "transactions") || !holds_untagged_ids(r);
     case PROBLEM_NO_SPARE_REPLICA:
-        return r->sim.plan->min_isr < 2 && !has_own_min_isr(r, f->subject.topic);
+        return (r->sim.plan->min_isr < 2 || r->sim.plan->grows) && !has_own_min_isr(r, f->subject.topic);
     case PROBLEM_ELR_OFF:
         return r->sim.plan->elr || (r->sim.plan->min_isr < 2 && !has_own_min_isr(r, f->subject.topic));
     case PROBLEM_RACK_LOSS:

@@ -68,12 +68,33 @@ static void every_kind_is_drawn(void **state)
         plan_free(&p);
     }
     for (int k = 0; k < PLAN_KINDS_COUNT; k++) {
-        bool opt_in = (k >= PLAN_RECOVER && k <= PLAN_MIRROR) || k == PLAN_DEMOTE ||
-                      plan_kind_is_of_store((enum plan_kind)k);
+        bool opt_in = (k >= PLAN_RECOVER && k <= PLAN_MIRROR) || k == PLAN_DEMOTE || k == PLAN_JOIN ||
+                      k == PLAN_LEAVE || plan_kind_is_of_store((enum plan_kind)k);
         if (opt_in ? runs[k] > 0 : runs[k] < 50)
             fail_msg("%s was drawn in %u of 1000 runs", plan_kind_word((enum plan_kind)k), runs[k]);
         assert_true(k == PLAN_TOPIC_CREATE || runs[k] < 800);
     }
+}
+
+// One broker is there at the start, at least three at some time, and one stays.
+static void a_cluster_grows_from_one_broker(void **state)
+{
+    unsigned shrinking = 0;
+    for (uint64_t seed = 1; seed <= 200; seed++) {
+        struct plan p;
+        plan_make(&p, seed, &(struct plan_filter){.grows = true});
+        uint32_t joins = 0, leaves = 0;
+        for (size_t i = 0; i < p.events_count; i++) {
+            joins += p.events[i].kind == PLAN_JOIN;
+            leaves += p.events[i].kind == PLAN_LEAVE;
+        }
+        assert_true(plan_brokers(&p) >= PLAN_FULL_FACTOR);
+        assert_int_equal(joins, plan_brokers(&p) - 1);
+        assert_true(leaves <= joins);
+        shrinking += leaves > 0;
+        plan_free(&p);
+    }
+    assert_in_range(shrinking, 100, 180);
 }
 
 static void text_reads_back_as_the_same_plan(void **state)
@@ -378,6 +399,7 @@ TEST_GROUP("plan")
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(plans_stay_within_limits),
         cmocka_unit_test(every_kind_is_drawn),
+        cmocka_unit_test(a_cluster_grows_from_one_broker),
         cmocka_unit_test(text_reads_back_as_the_same_plan),
         cmocka_unit_test(one_seed_makes_one_plan),
         cmocka_unit_test(a_filter_leaves_other_faults_out),
