@@ -79,6 +79,24 @@ def test_what_a_believed_jump_deletes_can_be_undone(cluster):
     assert kraft.admin(node.address, 'consume', 'back', '--group', 'billing', '--max-messages', '1').stdout == 'b\n'
 
 
+def test_a_jump_that_was_believed_just_before_a_restart_is_still_one(cluster):
+    node, _ = lone_node(cluster, {'kraft.log.retention.clock.wait.ms': 1000, 'log.retention.check.interval.ms': 10**9})
+    restart(node, 365)
+    time.sleep(2)  # the wait ends, and no retention runs
+    node.extra['log.retention.check.interval.ms'] = 50
+    node.write_config()
+    restart(node, 365)
+    kraft.wait_for('retention', lambda: log_start(node, 't') == 2)
+    entry(node, 't had records expire early')
+
+
+def test_old_timestamps_expire_although_the_time_for_an_undo_is_short(cluster):
+    node, brokers = lone_node(cluster, {'kraft.undo.ms': 1000, 'log.retention.check.interval.ms': 700})
+    brokers.create_topic('set', [[1]], WEEK)
+    brokers.produce('set', batch(30))
+    kraft.wait_for('retention', lambda: log_start(node, 'set') == 1, 30)
+
+
 def test_a_job_that_comes_late_finds_its_offset_and_an_expired_one_comes_back(cluster):
     node, brokers = lone_node(cluster, {'kraft.log.retention.clock.wait.ms': 0, 'log.retention.hours': 720})
     monitoring.commit([node], 'behind', 'control', 0)
