@@ -136,4 +136,10 @@ static inline void vfs_file_unref(struct vfs_file *f)
     rope_file_unref(&f->rope);
 }
 
+static inline uint64_t vfs_boot_id(struct vfs *fs) // 0: not known
+{
+    uint64_t id = 0;
+    return fs->ops->boot_id && fs->ops->boot_id(fs, &id) == 0 ? id : 0;
+}
+
 #endif

@@ -477,7 +477,7 @@ static void write_retirement(struct controller *c, const struct image_controller
         r->end_points[i].port = gone->endpoints[i].port;
         r->end_points[i].security_protocol = gone->endpoints[i].security_protocol;
     }
-    const struct feature_range *own = node_features(c->arena, NULL, FEATURE_RETIRED, &r->features_count);
+    const struct feature_range *own = node_features(c->arena, NULL, 0, FEATURE_RETIRED, &r->features_count);
     r->features = arena_zalloc(c->arena, (size_t)r->features_count * sizeof *r->features);
     for (int32_t i = 0; i < r->features_count; i++) {
         r->features[i].name = slice_str(own[i].name);

@@ -15,7 +15,6 @@
 #include "core/protocol/gen/delete_topics_response.h"
 #include "core/metadata/mirror/mirrors.h"
 #include "core/metadata/topic_name.h"
-#include "core/protocol/kraft_tags.h"
 
 #define SOURCE_DEFAULT 5 // the ConfigSource of a built-in value
 
@@ -217,7 +216,7 @@ static struct refusal topic_records(struct controller *c, const creatable_topic 
     topic->name = in->name;
     topic->topic_id = id;
     if (in->replication_factor == -1 && in->assignments_count <= 0 && default_factor_named(c, in->name) == 0)
-        kp_tag_add_flag(&topic->unknown_tags, KP_TAG_DEFAULT_FACTOR, c->arena);
+        default_factor_follow(c->image, records);
     for (int32_t i = 0; i < in->configs_count; i++) {
         struct kp_config_record *config = &record_list_add(records, METADATA_CONFIG, 0)->body.config;
         config->resource_type = CONFIG_RESOURCE_TOPIC;

@@ -7,8 +7,9 @@
 #include "core/metadata/private_state.h"
 #include "core/metadata/release.h"
 #include "core/metadata/topic_name.h"
+#include "core/protocol/kraft_tags.h"
 
-#define NAMED SLICE_LIT("named")
+#define FOLLOWS SLICE_LIT("follows")
 
 static struct private_section section_of(struct uuid topic)
 {
@@ -18,8 +19,9 @@ static struct private_section section_of(struct uuid topic)
 static bool is_marked(const struct image *img, struct uuid topic)
 {
     const struct image_topic *t = image_topic(img, topic);
-    return t && topic_began_with_default_factor(t) &&
-           slice_is_null(private_section_get(img, section_of(topic), NAMED));
+    struct slice stored = private_section_get(img, section_of(topic), FOLLOWS);
+    return t &&
+           (slice_is_null(stored) ? topic_began_with_default_factor(t) : slice_equal_str(stored, "true"));
 }
 
 static bool is_listed(const struct image *img, struct uuid topic, char key[UUID_TEXT_BYTES])
@@ -58,11 +60,19 @@ int32_t default_factor_of(const struct controller *c, struct slice topic)
     return factor > 1 && release_cluster_can(c->image, CAPABILITY_REPLICATION, NULL) ? factor : 1;
 }
 
+void default_factor_follow(const struct image *img, struct record_list *records)
+{
+    struct kp_topic_record *r = &records->items[records->count - 1].body.topic;
+    kp_tag_add_flag(&r->unknown_tags, KP_TAG_DEFAULT_FACTOR, records->arena);
+    if (!release_cluster_can(img, CAPABILITY_DEFAULT_COPIES, NULL))
+        private_section_set(records, section_of(r->topic_id), FOLLOWS, SLICE_LIT("true"));
+}
+
 void default_factor_stop(const struct image *img, struct uuid topic, struct record_list *records)
 {
     char key[UUID_TEXT_BYTES];
     if (is_marked(img, topic))
-        private_section_set(records, section_of(topic), NAMED, SLICE_LIT("true"));
+        private_section_set(records, section_of(topic), FOLLOWS, SLICE_LIT("false"));
     if (is_listed(img, topic, key))
         private_state_set(records, PRIVATE_GROWING, slice_str(key), SLICE_NULL);
 }

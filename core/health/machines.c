@@ -1,20 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-// Groups nodes by the hosts that they advertise.
+// Groups nodes by the kernels on which they run, and by the hosts that they advertise.
 //
 // Brokers on different machines often have one host in common: that of a load balancer, or localhost for a
 // port that a container publishes. If one common host sufficed, such a cluster would pass for one machine. So
 // two nodes share a machine only if one of them has no host that the other lacks, and a loopback address
-// counts only for a node that has no other. Containers and virtual machines on one host do not show it.
+// counts only for a node that has no other.
+//
+// Containers have names of their own, but the boot id of their host. Virtual machines show neither.
 #include "core/health/machines.h"
 
 #include <strings.h>
 
 #include "core/base/address.h"
+#include "core/metadata/private_state.h"
 #include "core/metadata/release.h"
 
 struct hosts {
     struct slice *names;
-    int32_t count; // 0: not known
+    int32_t count;       // 0: not known
+    struct slice kernel; // the node's FEATURE_KERNEL; empty if it has none
 };
 
 static struct hosts hosts_of(const struct image_endpoint *endpoints, int32_t count, struct arena *arena)
@@ -31,6 +35,16 @@ static struct hosts hosts_of(const struct image_endpoint *endpoints, int32_t cou
     if (hosts.count == 0 && has_loopback)
         hosts.names[hosts.count++] = SLICE_LIT("localhost");
     return hosts;
+}
+
+static struct slice kernel_of(const struct image_feature_range *features, int32_t count)
+{
+    for (int32_t i = 0; i < count; i++) {
+        struct slice rest = features[i].name;
+        if (private_state_take_prefix(&rest, SLICE_LIT(FEATURE_KERNEL)))
+            return rest;
+    }
+    return SLICE_NULL;
 }
 
 static bool has_host(struct hosts hosts, struct slice name)
@@ -50,11 +64,16 @@ static bool is_within(struct hosts part, struct hosts whole)
     return part.count > 0;
 }
 
+static bool are_one_machine(struct hosts a, struct hosts b)
+{
+    return (a.kernel.len > 0 && slice_equal(a.kernel, b.kernel)) || is_within(a, b) || is_within(b, a);
+}
+
 // `hosts` has an entry for each node, this one included.
 static void place_node(struct machines *m, const struct hosts *hosts, struct placed_node node)
 {
     int32_t own = m->nodes_count++, other = 0;
-    while (other < own && !is_within(hosts[own], hosts[other]) && !is_within(hosts[other], hosts[own]))
+    while (other < own && !are_one_machine(hosts[own], hosts[other]))
         other++;
     node.machine = other < own ? m->nodes[other].machine : own;
     m->count += other == own;
@@ -67,7 +86,8 @@ struct machines machines_of(const struct image *image, struct broker_list voters
     struct machines m = {.nodes = arena_alloc(arena, capacity * sizeof *m.nodes)};
     struct hosts *hosts = arena_zalloc(arena, capacity * sizeof *hosts);
     for (const struct image_broker *b = NULL; (b = image_broker_next(image, b));) {
-        hosts[m.brokers_count++] = hosts_of(b->endpoints, b->endpoints_count, arena);
+        hosts[m.brokers_count] = hosts_of(b->endpoints, b->endpoints_count, arena);
+        hosts[m.brokers_count++].kernel = kernel_of(b->features, b->features_count);
         place_node(&m, hosts, (struct placed_node){.id = b->id, .broker = b});
     }
     for (int32_t i = 0; i < voters.count; i++) {
@@ -77,8 +97,10 @@ struct machines machines_of(const struct image *image, struct broker_list voters
             m.nodes[combined].is_voter = true;
             continue;
         }
-        if (c)
+        if (c) {
             hosts[m.nodes_count] = hosts_of(c->endpoints, c->endpoints_count, arena);
+            hosts[m.nodes_count].kernel = kernel_of(c->features, c->features_count);
+        }
         place_node(&m, hosts, (struct placed_node){.id = voters.ids[i], .is_voter = true});
     }
     return m;

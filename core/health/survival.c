@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Judges the quorum and each partition by what a power cut, or the loss of one node or machine, would do.
+#include "core/controller/moves/drain.h"
 #include "core/health/survival_priv.h"
 
 #include <stdio.h>
@@ -150,7 +151,8 @@ struct loss_trial {
     const struct machines *machines;
     bool of_machine; // else of a node
     int32_t file_min_isr;
-    int32_t *members; // the indexes of the nodes that have been added since the last count
+    int32_t staying_brokers; // see is_leaving
+    int32_t *members;        // the indexes of the nodes that have been added since the last count
     int32_t members_count;
     int32_t *in_unit; // for each unit; all zero between counts
 };
@@ -193,14 +195,22 @@ static enum margin margin_of_quorum(struct loss_trial *l, struct survival_voters
     return surviving_voters(l, voters.missing) < majority ? MARGIN_USED_UP : MARGIN_LEFT;
 }
 
+// A drained broker that holds nothing is about to leave. Nothing waits for it, and its stop costs no margin.
+static bool is_leaving(const struct image *image, broker_id id)
+{
+    return drain__marked(image, id) && image_set_count(image, IMAGE_SET_REPLICA, id) == 0;
+}
+
 static enum margin margin_of_brokers(struct loss_trial *l)
 {
     for (int32_t i = 0; i < l->machines->brokers_count; i++)
-        add_member(l, i);
+        if (!is_leaving(l->image, l->machines->nodes[i].id))
+            add_member(l, i);
     if (count_survivors(l) == 0)
         return MARGIN_NEVER;
     for (int32_t i = 0; i < l->machines->brokers_count; i++)
-        if (image_broker_active(l->machines->nodes[i].broker))
+        if (image_broker_active(l->machines->nodes[i].broker) &&
+            !is_leaving(l->image, l->machines->nodes[i].id))
             add_member(l, i);
     return count_survivors(l) == 0 ? MARGIN_USED_UP : MARGIN_LEFT;
 }
@@ -247,8 +257,7 @@ static struct partition_outlook outlook_of(struct loss_trial *l, const struct im
         return (struct partition_outlook){SURVIVAL_DEGRADED,
                                           in_sync == 0 ? RISK_LAST_COPY : RISK_WRITES_STOP};
     int32_t factor = p->replicas_count - p->adding_count;
-    if (factor < FULL_FACTOR && factor < l->machines->brokers_count &&
-        topic_follows_cluster(l->image, topic_id(t)))
+    if (factor < FULL_FACTOR && factor < l->staying_brokers && topic_follows_cluster(l->image, topic_id(t)))
         return (struct partition_outlook){SURVIVAL_GROWING, RISK_GROWING};
     if (factor <= 1)
         return (struct partition_outlook){SURVIVAL_PARTLY, RISK_ONE_REPLICA};
@@ -306,6 +315,8 @@ static void judge_losses(struct survival_facts *f, const struct image *image, in
                            .file_min_isr = file_min_isr,
                            .members = arena_alloc(arena, (nodes + IMAGE_REPLICAS_MAX) * sizeof *l.members),
                            .in_unit = arena_zalloc(arena, (nodes + 1) * sizeof *l.in_unit)};
+    for (int32_t i = 0; i < f->machines.brokers_count; i++)
+        l.staying_brokers += !is_leaving(image, f->machines.nodes[i].id);
     f->node_loss = judge_loss(&l, f);
     l.of_machine = true;
     f->machine_loss = f->machines.count < f->machines.nodes_count ? judge_loss(&l, f) : f->node_loss;

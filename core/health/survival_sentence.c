@@ -116,7 +116,7 @@ static const char *shared_host_reason(const struct machines *m, struct arena *ar
     for (int32_t i = 0; second < m->nodes_count && i < m->nodes_count; i++)
         if (m->nodes[i].machine == m->nodes[second].machine)
             ids.ids[ids.count++] = m->nodes[i].id;
-    return nodes_clause(arena, "node", ids, "advertise the same host");
+    return nodes_clause(arena, "node", ids, "share a machine");
 }
 
 static const char *loss_reasons(const struct survival_facts *f, const struct loss_facts *loss,

@@ -10,15 +10,15 @@
 #include "core/metadata/release.h"
 
 // Kafka's features, then the pseudo-features of release.h. `file` is the node's; `mark` is one more
-// pseudo-feature, without levels. Both may be NULL.
+// pseudo-feature, without levels. Both may be NULL. `boot_id` is 0 if it is not known.
 static inline const struct feature_range *node_features(struct arena *arena, const struct config_values *file,
-                                                        const char *mark, int32_t *count)
+                                                        uint64_t boot_id, const char *mark, int32_t *count)
 {
     static const char *const stated[] = {FEATURE_MIN_ISR, FEATURE_FACTOR, FEATURE_TRANSACTIONS_MIN_ISR,
                                          FEATURE_SHARES_MIN_ISR};
     const size_t stated_count = sizeof stated / sizeof *stated;
     const struct feature_range *kafka = feature_ranges(count);
-    struct feature_range *all = arena_alloc(arena, ((size_t)*count + stated_count + 2) * sizeof *all);
+    struct feature_range *all = arena_alloc(arena, ((size_t)*count + stated_count + 3) * sizeof *all);
     memcpy(all, kafka, (size_t)*count * sizeof *all);
     all[(*count)++] = (struct feature_range){FEATURE_RELEASE, 0, RELEASE_CURRENT};
     for (size_t i = 0; file && i < stated_count; i++) {
@@ -28,6 +28,9 @@ static inline const struct feature_range *node_features(struct arena *arena, con
             all[(*count)++] =
                 (struct feature_range){stated[i], 0, (int16_t)(value < INT16_MAX ? value : INT16_MAX)};
     }
+    if (boot_id != 0)
+        all[(*count)++] = (struct feature_range){
+            arena_printf(arena, FEATURE_KERNEL "%llx", (unsigned long long)boot_id), 0, 0};
     if (mark)
         all[(*count)++] = (struct feature_range){mark, 0, 0};
     return all;

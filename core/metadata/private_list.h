@@ -21,7 +21,7 @@ PRIVATE(RESTORE, "restore/", TOPIC, SWEPT,
     "PARTITION [BROKER] = STATE BROKER ID TIME START END FORMER-START FORMER-END FINGERPRINT OTHER-TOPIC NEXT-EPOCH",
     "controller/loss/restores.h")
 PRIVATE(FROM_BACKUP, "from-backup/", TOPIC, SWEPT, "series = ID; lacks = records", "metadata/backup_restores.h")
-PRIVATE(FACTOR, "factor/", TOPIC, SWEPT, "named = true", "controller/default_factor.h")
+PRIVATE(FACTOR, "factor/", TOPIC, SWEPT, "follows = true or false", "controller/default_factor.h")
 PRIVATE(RECOVERY, "recovery", CLUSTER, KEPT, "GENERATION = EPOCH END-OFFSET HASH", "recovery/generation.h")
 
 PRIVATE(EVENT, "event/", NAME, KEPT,

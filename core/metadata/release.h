@@ -25,7 +25,9 @@
 #define FEATURE_TRANSACTIONS_MIN_ISR "kraft.transaction.state.log.min.isr"
 #define FEATURE_SHARES_MIN_ISR "kraft.share.coordinator.state.topic.min.isr"
 #define FEATURE_SEPARATE "kraft.separate:" // a controller that is no broker; its broker.rack, if any, follows
-#define FEATURE_DEFAULT "kraft.default:"   // KEY=VALUE of a broker's file follows, if topics depend on it
+#define FEATURE_KERNEL                                                                                       \
+    "kraft.kernel:" // a hash of the boot id follows, which containers share with their host
+#define FEATURE_DEFAULT "kraft.default:" // KEY=VALUE of a broker's file follows, if topics depend on it
 #define FEATURE_STORED_DEFAULTS "kraft.stored.defaults" // added by the controller; see cluster_defaults.h
 #define FEATURE_RETIRED "kraft.retired"                 // the record ends a controller's registration
 

@@ -350,6 +350,7 @@ struct kp_scram_check kp_tag_get_scram_check(const struct kp_unknown_tags *tags)
 // The same records: core/metadata/successor.h.
 #define KP_TAG_SUCCESSOR 10111
 // TopicRecord: a flag, if nobody has named the replication factor (core/controller/default_factor.h).
+// A topic's result of DescribeConfigs has it while that holds, but only for Kraft's tools.
 #define KP_TAG_DEFAULT_FACTOR 10000
 
 // DescribeLogDirs response, per directory: one byte, the percentage to which moves fill its disk.

@@ -721,6 +721,7 @@ void server_broker_start(struct server *s)
                                       .registered = on_registered,
                                       .incarnation = s->incarnation,
                                       .file = &c->values,
+                                      .boot_id = vfs_boot_id(s->opts.fs),
                                       .num_partitions = server_config_if_set(c, "num.partitions"),
                                       .replication_factor =
                                           server_config_if_set(c, "default.replication.factor"),

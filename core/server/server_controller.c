@@ -152,6 +152,7 @@ static void register_controller(struct server *s)
                                              .channel = s->registrations,
                                              .id = s->config->id,
                                              .file = &s->config->values,
+                                             .boot_id = vfs_boot_id(s->opts.fs),
                                              .is_separate = !s->config->is_broker,
                                              .rack = s->config->rack,
                                              .endpoint = &s->controller_endpoint};

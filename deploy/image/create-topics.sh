@@ -51,14 +51,14 @@ node_admin() { kraft-admin "$@" --bootstrap-server "$(own_address)" --command-co
 
 # Prints warnings and then the document as one line. A topic that exists is in it only if it is young, and as automatic creation or an
 # interrupted apply leaves it: a new volume may join a cluster that has used the topic for years.
-# Without default.replication.factor, such a topic has up to three replicas, depending on the brokers that had joined.
+# The export has no replication factor for a topic that follows the cluster.
 topics_document() { # topics_document EXPORT YOUNG-TOPICS
     local partitions replicas
     partitions=$(get num.partitions) replicas=$(get default.replication.factor)
     jq -rc --arg lines "$topics" --arg young "$2" --arg partitions "${partitions:-1}" --arg replicas "$replicas" '
         def entry: split(" ") | {name: .[0], partitions: (.[1] | tonumber), replicationFactor: (.[2] | tonumber),
             configs: (.[3:] | map(capture("(?<key>[^=]*)=(?<value>.*)")) | from_entries)} | with_entries(select(.value != -1));
-        def is_default_factor: if $replicas == "" then . <= 3 else tostring == $replicas end;
+        def is_default_factor: . == null or tostring == (if $replicas == "" then "1" else $replicas end);
         def unfinished($now): ($now.replicationFactor | is_default_factor) and .configs + $now.configs == .configs
             and (($now.partitions | tostring) == $partitions or $now.partitions == .partitions and $now.configs == .configs);
         (.topics // [] | map(.configs |= (. // {} | map_values(tostring))) | INDEX(.name)) as $existing

@@ -200,6 +200,10 @@ static bool is_in_the_way(void *proposal, const struct plan_move *m, bool runnin
 static struct refusal adopt(struct plan_change *change, const request *in, struct proposal *p)
 {
     struct controller *c = change->c;
+    if (p->moves.count == 0 && sets_factor(in)) { // nothing is in the way of no move
+        note_chosen_factors(c, in, p->moves, change->records);
+        return NO_REFUSAL;
+    }
     bool joins = p->moves.count == 0 && plan_active(&change->plan) && goal_known(c, in);
     if (!joins && !slice_is_null(autopilot_running_goal(c->image)) &&
         plan_change_withdraw(change, is_in_the_way, p) > 0) {

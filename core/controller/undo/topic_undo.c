@@ -12,7 +12,6 @@
 #include "core/protocol/gen/delete_topics_request.h"
 #include "core/protocol/gen/delete_topics_response.h"
 #include "core/protocol/gen/report_history_request.h"
-#include "core/protocol/kraft_tags.h"
 #include "core/security/authorize.h"
 #include "core/security/topic_readers.h"
 
@@ -240,7 +239,7 @@ struct refusal topic_undo_begin(struct controller *c, const struct event *e, con
     created->topic_id = id;
     if (topic_follows_cluster(c->image, e->topic_id) ||
         !slice_is_null(event_detail(c->image, e->id, KEPT_FOLLOWS_KEY)))
-        kp_tag_add_flag(&created->unknown_tags, KP_TAG_DEFAULT_FACTOR, c->arena);
+        default_factor_follow(c->image, records);
     for (int32_t i = 0; i < topic->configs_count; i++)
         config_record_add(records, CONFIG_RESOURCE_TOPIC, name, topic->configs[i].key,
                           topic->configs[i].value);

@@ -118,7 +118,8 @@ static int encode_registration(struct channel_request *r, int16_t version, struc
         l->security_protocol = (int16_t)lc->opts.listeners[i].security;
     }
     int32_t features_count = 0;
-    const struct feature_range *ranges = node_features(arena, lc->opts.file, NULL, &features_count);
+    const struct feature_range *ranges =
+        node_features(arena, lc->opts.file, lc->opts.boot_id, NULL, &features_count);
     size_t room = (size_t)features_count + (lc->opts.file ? lc->opts.file->count : 0);
     q.features = arena_alloc(arena, room * sizeof *q.features);
     for (int32_t i = 0; i < features_count; i++) {

@@ -37,6 +37,7 @@ struct broker_lifecycle_opts {
     struct log_sink *log;                       // may be NULL
     struct controller_channel *channel;         // heartbeat line; outlives this
     const struct config_values *file;           // of this node; may be NULL
+    uint64_t boot_id;                           // of the machine; 0: not known
     int32_t num_partitions, replication_factor; // its defaults for topics; 0: not set
     node_id id;                                 // node.id
     struct uuid incarnation;                    // new at every start of the process

@@ -41,7 +41,8 @@ static int encode(struct channel_request *cr, int16_t version, struct arena *are
     const char *separate = r->opts.is_separate
                                ? arena_printf(arena, FEATURE_SEPARATE "%s", r->opts.rack ? r->opts.rack : "")
                                : NULL;
-    const struct feature_range *ranges = node_features(arena, r->opts.file, separate, &count);
+    const struct feature_range *ranges =
+        node_features(arena, r->opts.file, r->opts.boot_id, separate, &count);
     kp_controller_registration_request_init(&q);
     kp_controller_registration_request_listener_init(&l);
     q.controller_id = r->opts.id;

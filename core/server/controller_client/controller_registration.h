@@ -19,6 +19,7 @@ struct controller_registration_opts {
     struct log_sink *log;                   // may be NULL
     struct controller_channel *channel;     // on that loop; outlives this
     const struct config_values *file;       // this node's; may be NULL
+    uint64_t boot_id;                       // of the machine; 0: not known
     node_id id;                             // node.id
     bool is_separate;                       // this node is no broker
     const char *rack;                       // broker.rack; may be NULL; constant

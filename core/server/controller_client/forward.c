@@ -113,9 +113,7 @@ static void merge_throttle_time(struct forwarded *f, struct slice answer)
 // Other clients may not expect a tag in a header.
 static bool is_for_tool(const struct forwarded *f)
 {
-    const char *software = !f->own && f->rq->conn ? f->rq->conn->usage.software : NULL;
-    return software && f->api == f->rq->api_key &&
-           strncmp(software, KP_TOOLS_SOFTWARE " ", sizeof KP_TOOLS_SOFTWARE) == 0;
+    return !f->own && f->api == f->rq->api_key && request_is_from_tool(f->rq);
 }
 
 // A controller that has died or stepped down may have carried the request out.

@@ -16,6 +16,7 @@
 #include "core/base/strbuf.h"
 #include "core/config/endpoint.h"
 #include "core/metadata/image.h"
+#include "core/protocol/repeats.h"
 #include "core/security/audit.h"
 #include "core/server/request/login.h"
 #include "core/server/request/quota_meter.h"
@@ -974,4 +975,10 @@ int request_embedded(struct request_loop *loop, const struct request_listener *l
         release(rq);
     }
     return err;
+}
+
+bool request_is_from_tool(const struct request *rq)
+{
+    const char *software = rq->conn ? rq->conn->usage.software : NULL;
+    return software && strncmp(software, KP_TOOLS_SOFTWARE " ", sizeof KP_TOOLS_SOFTWARE) == 0;
 }

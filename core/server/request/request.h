@@ -346,4 +346,7 @@ static inline void request_embedded_refuse(struct request *rq)
     rq->refused = true;
 }
 
+// Whether the client is one of Kraft's tools. Others may not expect Kraft's tags.
+bool request_is_from_tool(const struct request *rq);
+
 #endif

@@ -135,6 +135,12 @@ static int send_factor(struct admin *a, const void *request, bool validate_only)
     return validate_only ? ADMIN_OK : moves_start_factor(a, t->name, t->factor, false, &needed);
 }
 
+static int send_present_factor(struct admin *a, const void *request, bool validate_only)
+{
+    const struct topic *t = request;
+    return validate_only ? ADMIN_OK : moves_keep_factor(a, t->name, t->factor);
+}
+
 static int send_final_min_isr(struct admin *a, const void *request, bool validate_only)
 {
     return validate_only ? ADMIN_OK : min_isr_finish(a, request);
@@ -350,19 +356,20 @@ static void compare_topic(struct apply *p, const struct topic *t, const listed_t
             apply_add_step(p, step);
         }
     }
-    if (!t->factor || (t->factor == factor_of(now) && !follows) ||
-        !p->assesses) // no comparison can verify the step below
-        return;
-    bool needed; // false while earlier moves are on their way to this factor
+    if (!t->factor || (t->factor == factor_of(now) && !follows) || !p->assesses)
+        return;          // no comparison can verify the steps below
+    bool needed = false; // also while earlier moves are on their way to this factor
     step.send = send_factor;
     step.unverifiable = true;
     step.place = document_get(t->map, "replicationFactor")->place;
     apply_locate(p, step.place);
-    if (!apply_check(p, moves_start_factor(a, t->name, t->factor, true, &needed)))
+    if (t->factor != factor_of(now) &&
+        !apply_check(p, moves_start_factor(a, t->name, t->factor, true, &needed)))
         return;
     if (!needed && follows) {
         apply_add_change(p, "change", "topic", t->name,
                          arena_printf(&a->arena, "replicationFactor: follows the cluster -> %d", t->factor));
+        step.send = send_present_factor;
         apply_add_step(p, step);
     } else if (needed) {
         apply_add_change(
@@ -410,17 +417,15 @@ static void plan_topics(struct apply *p, void *entries, size_t count)
     struct kp_metadata_response r;
     if (!apply_check_result(p, list_topics(p->a, &r)))
         return;
-    json_t *shapes = json_object(), *configs = json_object(), *following = NULL;
+    json_t *shapes = json_object(), *configs = json_object(), *following = json_object();
     const struct topic *all = entries;
     for (size_t i = 0; i < count; i++)
-        if (compares_configs(p, &all[i]) && find_listed(&r, all[i].name))
+        if ((compares_configs(p, &all[i]) || all[i].factor) && find_listed(&r, all[i].name))
             json_object_set_new(configs, all[i].name, json_null());
-    configs_read_ahead(p->a, configs);
+    configs_read_ahead(p->a, configs, following);
     for (struct topic *t = entries; count-- > 0 && p->status != ADMIN_UNREACHABLE; t++) {
         const listed_topic *now = find_listed(&r, t->name);
         apply_fit_topic(p, t, &r, now ? most_replicas(now) : 0);
-        if (now && t->factor && !following)
-            following = topics_following_cluster(p->a);
         if (now)
             compare_topic(p, t, now, configs, json_object_get(following, t->name));
         else if (!t->put_off)
@@ -477,12 +482,12 @@ static int export_topics(struct admin *a, json_t *entries)
     if (status != ADMIN_OK)
         return status;
     json_t *all = json_object(), *moves = topic_moves_read_for(a, &r);
-    json_t *following = topics_following_cluster(a);
+    json_t *following = json_object();
     topic_moves_warn_if_unknown(a, moves);
     for (int32_t i = 0; i < r.topics_count; i++)
         if (!r.topics[i].is_internal)
             json_object_set_new(all, apply_string(a, r.topics[i].name), json_null());
-    configs_read_ahead(a, all);
+    configs_read_ahead(a, all, following);
     for (int32_t i = 0; status == ADMIN_OK && i < r.topics_count; i++) {
         const listed_topic *t = &r.topics[i];
         if (t->is_internal)

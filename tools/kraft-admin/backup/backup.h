@@ -60,6 +60,7 @@ struct live_topic {
     const char *name;
     struct uuid id;
     int16_t replication_factor;        // when it was first found
+    bool follows_cluster;              // nobody has named that; known after live_topic_configs
     bool may_be_moving;                // then, so that factor may count new replicas too
     struct live_partition *partitions; // NULL until it is found
     int32_t partitions_count;
@@ -72,7 +73,7 @@ int live_topic_take(struct live_topic *t, const struct kp_metadata_response_meta
                     struct errmsg *why); // the same from a response
 void live_topic_fini(struct live_topic *t);
 // Sets the configs that the topic has of its own in `own`, which may be NULL, and all that apply in `all`.
-int live_topic_configs(struct admin *a, const struct live_topic *t, json_t *own, json_t *all);
+int live_topic_configs(struct admin *a, struct live_topic *t, json_t *own, json_t *all);
 // Of such configs.
 bool live_topic_has_policy(const json_t *configs, const char *policy);
 bool live_topic_has_flag(const json_t *configs, const char *key);

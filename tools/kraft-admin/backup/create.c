@@ -185,8 +185,6 @@ static int take_moment(struct backup *b, const json_t *names)
     if (status != ADMIN_OK)
         return status;
     discount_moves(b);
-    if (!b->following)
-        b->following = topics_following_cluster(b->a);
     return meet_topics(b);
 }
 
@@ -432,7 +430,6 @@ static void backup_fini(struct backup *b)
     archive_close(&b->archive);
     store_close(b->store);
     json_decref(b->defaults);
-    json_decref(b->following);
     json_decref(b->access);
     json_decref(b->survey.existing);
     json_decref(b->survey.copies);

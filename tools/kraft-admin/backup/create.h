@@ -34,7 +34,6 @@ struct backup {
     struct run_note note;
     int64_t number;    // of its snapshot
     bool expires;      // the location has lost a snapshot, so the user wants it to stay small
-    json_t *following; // the topics that follow the cluster; NULL before the first moment
     bool lacked_moves; // at some moment of this run, and the user was warned
     struct moment moment;
     struct topic_backup *topics; // by name

@@ -232,7 +232,7 @@ static int add_to_series(struct topic_backup *t, json_t *own, json_t *defaults, 
     replace(&s->defaults, json_incref(defaults));
     replace(&s->groups, json_object());
     s->replication_factor = t->live->replication_factor;
-    s->follows_cluster = json_object_get(t->b->following, t->name);
+    s->follows_cluster = t->live->follows_cluster;
     series_grow(s, t->live->partitions_count);
     t->state = TOPIC_COPIED;
     int status = ADMIN_OK;

@@ -5,6 +5,7 @@
 #include "core/metadata/image.h"
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/backup/backup.h"
 #include "tools/kraft-admin/topics/topic_moves.h"
 
@@ -59,7 +60,7 @@ void live_topic_fini(struct live_topic *t)
     mem_free(t->partitions);
 }
 
-int live_topic_configs(struct admin *a, const struct live_topic *t, json_t *own, json_t *all)
+int live_topic_configs(struct admin *a, struct live_topic *t, json_t *own, json_t *all)
 {
     struct kp_describe_configs_request_describe_configs_resource topic = {.resource_type =
                                                                               CONFIG_RESOURCE_TOPIC,
@@ -78,6 +79,7 @@ int live_topic_configs(struct admin *a, const struct live_topic *t, json_t *own,
         return admin_refused(a, "%s: missing from the response", t->name);
     if (r.results[0].error_code != KE_NONE)
         return backup_refusal(a, t->name, r.results[0].error_code, r.results[0].error_message);
+    t->follows_cluster = kp_tag_has(&r.results[0].unknown_tags, KP_TAG_DEFAULT_FACTOR);
     for (int32_t i = 0; i < r.results[0].configs_count; i++) {
         const struct kp_describe_configs_response_describe_configs_resource_result *c =
             &r.results[0].configs[i];

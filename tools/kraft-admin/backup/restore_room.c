@@ -118,6 +118,11 @@ struct restore_room *restore_room_measure(struct admin *a)
     return room;
 }
 
+int32_t restore_room_brokers(const struct restore_room *room)
+{
+    return room ? room->brokers_count : 0;
+}
+
 void restore_room_free(struct restore_room *room)
 {
     if (!room)

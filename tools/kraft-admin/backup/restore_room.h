@@ -12,7 +12,8 @@ struct restore_room;
 
 // Asks the brokers. If one does not tell, it warns, and everything counts as fitting.
 struct restore_room *restore_room_measure(struct admin *a);
-void restore_room_free(struct restore_room *room); // NULL is allowed
+int32_t restore_room_brokers(const struct restore_room *room); // that run; 0 if not known
+void restore_room_free(struct restore_room *room);             // NULL is allowed
 
 // Adds a topic that is to be filled under `name`. `configs` has all that will apply to it.
 void restore_room_claim(struct restore_room *room, const struct series *s, const char *name,

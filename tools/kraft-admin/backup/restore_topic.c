@@ -83,11 +83,11 @@ static bool follows_cluster(const struct job *j)
     return j->r->replication_factor <= 0 && j->run.series->follows_cluster;
 }
 
-// For a topic that follows the cluster, the most that it will have.
 static int16_t factor_of(const struct job *j)
 {
+    int32_t brokers = restore_room_brokers(j->r->room);
     if (follows_cluster(j))
-        return FULL_FACTOR;
+        return (int16_t)(brokers > 0 && brokers < FULL_FACTOR ? brokers : FULL_FACTOR);
     return (int16_t)(j->r->replication_factor > 0 ? j->r->replication_factor
                                                   : j->run.series->replication_factor);
 }
@@ -96,9 +96,10 @@ static int16_t factor_of(const struct job *j)
 // replicas acknowledge alone, and a 2 would stop two replicas whenever one is down.
 static bool keeps_min_isr(const struct job *j, int64_t former)
 {
-    int32_t was = j->run.series->replication_factor;
-    bool factor_changes = follows_cluster(j) || factor_of(j) != was;
-    return former <= factor_of(j) && !(factor_changes && former == min_isr_asked(MIN_ISR_BY_FACTOR, was));
+    int32_t was = min_isr_asked(MIN_ISR_BY_FACTOR, j->run.series->replication_factor);
+    int32_t now = min_isr_asked(MIN_ISR_BY_FACTOR, factor_of(j));
+    bool is_outdated = former == was && (was != now || (follows_cluster(j) && was == 1));
+    return former <= factor_of(j) && !is_outdated;
 }
 
 // Those that apply to the topic: its own, and then `defaults`. The result is the caller's.

@@ -199,6 +199,17 @@ int moves_set_factor(struct admin *a, const char *topic, int32_t factor, bool mi
     return moves_run(a, &goal);
 }
 
+int moves_keep_factor(struct admin *a, const char *topic, int32_t factor)
+{
+    const struct kp_alter_move_plan_request q = {.action = MOVE_PLAN_START,
+                                                 .goal = slice_str(factor_goal(a, topic, factor, false).name),
+                                                 .throttle = -1};
+    struct kp_alter_move_plan_response r;
+    int status = admin_report(a, admin_call_controller(a, ADMIN_NEEDED, KP_API_ALTER_MOVE_PLAN, &q, &r));
+    return status == ADMIN_OK && r.error_code ? admin_refusal(a, q.goal, r.error_code, r.error_message)
+                                              : status;
+}
+
 bool moves_can_set_factor(struct admin *a, const char *topic, int32_t factor)
 {
     const struct move_goal goal = factor_goal(a, topic, factor, true);

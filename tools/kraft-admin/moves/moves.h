@@ -75,4 +75,7 @@ static inline bool moves_active(const struct kp_describe_move_plan_response *pla
     return plan->state == MOVE_PLAN_RUNNING || plan->state == MOVE_PLAN_PAUSED;
 }
 
+// Names the factor that the topic has already, so that it no longer follows the cluster.
+int moves_keep_factor(struct admin *a, const char *topic, int32_t factor);
+
 #endif

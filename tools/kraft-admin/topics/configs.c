@@ -170,7 +170,7 @@ configs_find_topic(const struct kp_describe_configs_response *r, struct slice to
     return NULL;
 }
 
-void configs_read_ahead(struct admin *a, json_t *topics)
+void configs_read_ahead(struct admin *a, json_t *topics, json_t *following)
 {
     struct arena scratch = {0};
     struct kclient_conn *conn = NULL;
@@ -191,6 +191,8 @@ void configs_read_ahead(struct admin *a, json_t *topics)
                 topics, arena_printf(&scratch, SLICE_FMT, SLICE_ARG(r.results[i].resource_name)));
             if (!asked || r.results[i].error_code != KE_NONE)
                 continue;
+            if (following && kp_tag_has(&r.results[i].unknown_tags, KP_TAG_DEFAULT_FACTOR))
+                json_object_set_new(following, json_object_iter_key(asked), json_true());
             json_object_iter_set_new(topics, asked, json_object());
             take_own(&r.results[i], SOURCE_TOPIC, json_object_iter_value(asked));
         }

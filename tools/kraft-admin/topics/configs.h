@@ -55,7 +55,8 @@ const struct kp_describe_configs_response_describe_configs_result *
 configs_find_topic(const struct kp_describe_configs_response *r, struct slice topic);
 // Reads the own configs of many topics in few requests. `topics` has a null under each name, which becomes an
 // object unless that topic fails. Prints nothing.
-void configs_read_ahead(struct admin *a, json_t *topics);
+// The topics that follow the cluster (core/controller/default_factor.h) become keys of `following`, if given.
+void configs_read_ahead(struct admin *a, json_t *topics, json_t *following);
 // Puts the configs that are set on the topic or group itself into `out`.
 struct admin_result configs_of_topic(struct admin *a, const json_t *read_ahead, struct slice topic,
                                      json_t *out);

@@ -7,7 +7,6 @@
 #include "core/protocol/gen/list_partition_reassignments_request.h"
 #include "core/protocol/gen/list_partition_reassignments_response.h"
 #include "tools/kraft-admin/session/group_client.h"
-#include "tools/kraft-admin/session/inventory.h"
 
 #define MOVES_MS 2000 // a cluster without an active controller must not hold up the command
 
@@ -87,16 +86,4 @@ int32_t topic_moves_limit_factor(const json_t *moves, struct slice topic, int32_
     for (partition_id i = 0; json_object_size(moves) > 0 && i < partitions; i++)
         factor = move_count_final(topic_moves_find(moves, topic, i), factor);
     return factor;
-}
-
-json_t *topics_following_cluster(struct admin *a)
-{
-    struct inventory inv = {0};
-    json_t *names = json_object();
-    if (inventory_read_last_known(a, ADMIN_OPTIONAL, &inv).failed)
-        return names;
-    for (const struct inventory_partition *p = inv.partitions; p < inv.partitions + inv.partitions_count; p++)
-        if (p->topic->follows_cluster && (p == inv.partitions || p->topic != p[-1].topic))
-            json_object_setn_new(names, (const char *)p->topic->name.data, p->topic->name.len, json_true());
-    return names;
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The moves that are under way. Metadata lists the old and the new replicas of a move together, so only these
-// tell a partition's replication factor. It is no setting at all where the topic follows the cluster.
+// tell a partition's replication factor.
 #ifndef KRAFT_TOOLS_ADMIN_TOPIC_MOVES_H
 #define KRAFT_TOOLS_ADMIN_TOPIC_MOVES_H
 
@@ -21,9 +21,5 @@ int32_t move_count_original(const json_t *move, struct broker_list replicas);
 int32_t move_count_final(const json_t *move, int32_t replicas); // how many of them stay
 // `factor`, or the lowest that a moving partition of the topic will have after its move.
 int32_t topic_moves_limit_factor(const json_t *moves, struct slice topic, int32_t partitions, int32_t factor);
-
-// The names of the topics that follow the cluster (core/controller/default_factor.h), as the keys of an
-// object that is the caller's. It is empty if the cluster does not tell.
-json_t *topics_following_cluster(struct admin *a);
 
 #endif

@@ -184,7 +184,7 @@ int topics_describe(struct admin *a)
         json_object_setn_new(configs, (const char *)m.topics[i].name.data, m.topics[i].name.len, json_null());
         m.topics[shown++] = m.topics[i];
     }
-    configs_read_ahead(a, configs);
+    configs_read_ahead(a, configs, NULL);
     struct topic_figures figures;
     m.topics_count = shown;
     topic_figures_read(a, &m, &figures);

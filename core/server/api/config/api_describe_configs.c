@@ -8,6 +8,7 @@
 
 #include "core/config/normalize.h"
 #include "core/config/server_config.h"
+#include "core/controller/default_factor.h"
 #include "core/controller/undo/history.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/apis.h"
@@ -244,6 +245,9 @@ static void describe(struct describing *d, const asked_resource *r, described_re
                          : NULL);
             return;
         }
+        if (request_is_from_tool(d->rq) &&
+            topic_follows_cluster(d->image, topic_id(image_topic_named(d->image, r->resource_name))))
+            kp_tag_add_flag(&out->unknown_tags, KP_TAG_DEFAULT_FACTOR, &d->rq->arena);
         break;
     case CONFIG_RESOURCE_BROKER:
         describe_broker(d, r, out);

@@ -127,21 +127,38 @@ static void a_low_default_factor_counts_once_all_brokers_state_it(void **state)
     assert_int_equal(factor_of(k, TOPIC_CONSUMER_OFFSETS), 3);
 }
 
+static void load_own_snapshot(struct cluster *k, bool knows_the_tag)
+{
+    (void)cluster_op(k);
+    struct image_snapshot *s = image_snapshot_create(k->img);
+    for (struct metadata_record r; image_snapshot_next(s, &k->arena, &r);) {
+        if (r.type == METADATA_TOPIC && !knows_the_tag)
+            memset(&r.body.topic.unknown_tags, 0, sizeof r.body.topic.unknown_tags);
+        *record_list_add(&k->records, r.type, r.version) = r;
+    }
+    struct image *before = k->img;
+    k->img = image_empty();
+    cluster_replay(k);
+    image_snapshot_free(s);
+    image_unref(before);
+}
+
 static void the_mark_takes_no_record_and_outlasts_a_snapshot(void **state)
 {
     struct cluster *k = &((struct flight *)*state)->k;
     cluster_brokers(k, 1, 1);
     assert_int_equal(cluster_create(k, "t", 1, -1), KE_NONE);
     assert_int_equal(k->records.count, 2);
-    (void)cluster_op(k);
-    struct image_snapshot *s = image_snapshot_create(k->img);
-    for (struct metadata_record r; image_snapshot_next(s, &k->arena, &r);)
-        *record_list_add(&k->records, r.type, r.version) = r;
-    struct image *before = k->img;
-    k->img = image_empty();
-    cluster_replay(k);
-    image_snapshot_free(s);
-    image_unref(before);
+    load_own_snapshot(k, true);
+    assert_true(follows(k, "t"));
+}
+
+static void beside_an_older_node_the_mark_outlasts_a_snapshot_of_that_node(void **state)
+{
+    struct cluster *k = &((struct flight *)*state)->k;
+    start_with(k, 1, FEATURE_RELEASE, RELEASE_0_7);
+    assert_int_equal(cluster_create(k, "t", 1, -1), KE_NONE);
+    load_own_snapshot(k, false);
     assert_true(follows(k, "t"));
 }
 
@@ -428,6 +445,7 @@ TEST_GROUP("default_copies")
         T(a_new_topic_has_a_replica_on_each_registered_broker_up_to_three),
         T(a_low_default_factor_counts_once_all_brokers_state_it),
         T(the_mark_takes_no_record_and_outlasts_a_snapshot),
+        T(beside_an_older_node_the_mark_outlasts_a_snapshot_of_that_node),
         T(beside_an_older_node_the_controllers_file_names_the_factor),
         T(a_topic_gains_replicas_in_the_mode_advise_within_the_throttle),
         T(a_topic_grows_only_as_far_as_there_is_room),

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "core/config/resolve.h"
+#include "core/controller/moves/drain.h"
 #include "core/health/survival.h"
 #include "tests/unit/core/controller/cluster.h"
 #include "tests/unit/test_group.h"
@@ -37,7 +38,7 @@ static int tear_down(void **state)
 
 // What a broker registers; zero for a broker of this release, with a host of its own and an empty file.
 struct boot {
-    const char *host, *second_host, *line;
+    const char *host, *second_host, *line, *kernel;
     int16_t release;
 };
 
@@ -46,11 +47,14 @@ static void boot(broker_id id, struct boot b)
     struct kp_broker_registration_request *in = cluster_registration(&k, id, 100 + (uint64_t)id, NULL);
     if (b.release)
         in->features[in->features_count - 1].max_supported_version = b.release;
-    void *features = arena_zalloc(&k.arena, ((size_t)in->features_count + 1) * sizeof *in->features);
+    void *features = arena_zalloc(&k.arena, ((size_t)in->features_count + 2) * sizeof *in->features);
     in->features = memcpy(features, in->features, (size_t)in->features_count * sizeof *in->features);
     if (b.line)
         in->features[in->features_count++].name =
             slice_str(arena_printf(&k.arena, FEATURE_DEFAULT "%s", b.line));
+    if (b.kernel)
+        in->features[in->features_count++].name =
+            slice_str(arena_printf(&k.arena, FEATURE_KERNEL "%s", b.kernel));
     void *listeners = arena_zalloc(&k.arena, 2 * sizeof *in->listeners);
     in->listeners = memcpy(listeners, in->listeners, sizeof *in->listeners);
     if (b.host)
@@ -259,7 +263,28 @@ static void two_nodes_on_one_host_fail_together(void **state)
     assert_says(
         ONLY_POWER_CUT
         "a machine (the controller quorum has too many voters on one machine; topic orders has too many "
-        "replicas on one machine; nodes 1 and 2 advertise the same host)");
+        "replicas on one machine; nodes 1 and 2 share a machine)");
+}
+
+static void the_containers_of_one_host_are_one_machine(void **state)
+{
+    boot_all(3, (struct boot){.kernel = "7f"});
+    assert_says(
+        "the cluster survives a power cut and the loss of any one node (all nodes share one machine)");
+}
+
+static void no_topic_waits_for_a_broker_that_was_drained(void **state)
+{
+    boot(1, (struct boot){0});
+    assert_int_equal(cluster_create(&k, "orders", 1, -1), KE_NONE);
+    boot(2, (struct boot){0});
+    boot(3, (struct boot){0});
+    assert_int_equal(survival_of(k.img, voters, 0, &k.arena)->states[FAILURE_NODE_LOSS], SURVIVAL_GROWING);
+    (void)cluster_op(&k);
+    drain__set_mark(k.img, 2, true, &k.records);
+    drain__set_mark(k.img, 3, true, &k.records);
+    cluster_commit(&k);
+    assert_int_equal(survival_of(k.img, voters, 0, &k.arena)->states[FAILURE_NODE_LOSS], SURVIVAL_NO);
 }
 
 static void a_load_balancer_is_not_a_shared_machine(void **state)
@@ -289,6 +314,8 @@ TEST_GROUP("survival")
         TEST(the_state_of_transactions_is_synced_with_any_other_topic),
         TEST(nodes_on_loopback_survive_a_node_but_not_their_machine),
         TEST(two_nodes_on_one_host_fail_together),
+        TEST(the_containers_of_one_host_are_one_machine),
+        TEST(no_topic_waits_for_a_broker_that_was_drained),
         TEST(a_load_balancer_is_not_a_shared_machine),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
