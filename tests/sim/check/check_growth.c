@@ -7,10 +7,12 @@
 #include "core/base/assert.h"
 #include "core/base/strbuf.h"
 #include "tests/sim/check/checkers.h"
+#include "tests/sim/check/disk_journal.h"
 #include "tests/sim/check/disk_log.h"
 #include "tests/sim/check/growth.h"
 #include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/check/reference.h"
+#include "tests/sim/cluster/format.h"
 #include "tests/sim/cluster/replica.h"
 
 #define NAME "copies-follow-the-cluster"
@@ -93,6 +95,11 @@ static bool may_have_had(struct sim *s, const struct ledger_partition *p, broker
     const struct partition *r = sim_node_replica(n, p->topic_id, p->partition);
     if (p->replicas.of[id].damage != DAMAGE_NONE || (r && plog_end_offset(r->log) > offset))
         return true;
+    struct disk_journal_log log = {p->topic, p->partition, p->topic_id};
+    for (unsigned i = 0; !r && i < n->dirs_count; i++) // after a power cut, only the journal has it
+        if (!slice_is_null(
+                disk_journal_find(world_host_disk(n->host), format_dir_path(i), log, offset).batch))
+            return true;
     char dir[300];
     struct disk_log_cursor cursor = {0};
     return disk_log_dir(n, p, dir, sizeof dir) &&
