@@ -201,7 +201,7 @@ const struct excuse_row excuse_table[EXCUSES] = {
     [EXCUSE_ONLY_EDITED_FILES] =
         {
             .name = "only-edited-files",
-            .cause = "every broker that is still registered has an edited file, whose retention now applies",
+            .cause = "every broker that is still registered has an edited file, whose defaults now apply",
             .scope = "all that follows",
             .ends = "it ends the run",
             .row = "Unregistering all brokers except those",

@@ -8,6 +8,7 @@
 #include "core/base/assert.h"
 #include "core/server/request/limits.h"
 
+#define EDITED_FLUSH "1000000"
 #define DISK_BYTES_MIN (256ULL << 20)
 #define CROWDED_ROOM_BYTES (64 << 10) // so that some copies begin, and then meet the limit
 
@@ -33,10 +34,10 @@ void sim_uneven_file(const struct sim_node *n, struct config_values *values)
         return;
     char text[200] = "log.retention.hours=168\nlog.retention.bytes=-1\nmessage.max.bytes=1048588\n";
     if (!keeps_its_file(n->id) && has_steady_broker(n->sim->cluster))
-        (void)snprintf(text, sizeof text,
-                       "log.retention.ms=%d\nlog.retention.bytes=%d\nmessage.max.bytes=%d\n%s", n->id, n->id,
-                       100 + n->id,
-                       plan_syncs_by_default(n->sim->plan) ? "log.flush.interval.messages=1000000\n" : "");
+        (void)snprintf(
+            text, sizeof text, "log.retention.ms=%d\nlog.retention.bytes=%d\nmessage.max.bytes=%d\n%s", n->id,
+            n->id, 100 + n->id,
+            plan_syncs_by_default(n->sim->plan) ? "log.flush.interval.messages=" EDITED_FLUSH "\n" : "");
     int err = config_values_add_file(values, slice_str(text), NULL);
     MUST(err == 0);
 }
@@ -47,8 +48,10 @@ bool sim_uneven_edit_applies(const struct image *image)
         if (keeps_its_file(b->id))
             return false;
     const struct topic_default *retention = topic_default_named(SLICE_LIT("log.retention.ms"));
+    const struct topic_default *flush = topic_default_named(SLICE_LIT("log.flush.interval.messages"));
     return image_broker_count(image) > 0 &&
-           slice_equal_str(cluster_default(image, retention).key, "log.retention.ms");
+           (slice_equal_str(cluster_default(image, retention).key, "log.retention.ms") ||
+            slice_equal_str(cluster_default(image, flush).value, EDITED_FLUSH));
 }
 
 void sim_uneven_disk(struct sim_node *n, bool has_faults)

@@ -107,6 +107,16 @@ static void look_at_host(struct run *r, struct world_host *h)
         sim_checks_after_event(r->sim.checks, n);
 }
 
+static void end_early(struct run *r) __attribute__((noreturn));
+
+// The edited defaults turn syncing off within milliseconds, so this cannot wait for the operator's tick.
+static void look_at_defaults(struct run *r)
+{
+    if (r->sim.plan->uneven && !r->sim.rest && sim_uneven_edit_applies(sim_committed(&r->sim)) &&
+        sim_excused(&r->sim, EXCUSE_ONLY_EDITED_FILES))
+        end_early(r);
+}
+
 static void on_event(void *data, struct world_host *h)
 {
     struct run *r = data;
@@ -126,6 +136,7 @@ static void on_event(void *data, struct world_host *h)
     for (struct run *x = r; x; x = x->standby) {
         x->sim.step = r->sim.step;
         look_at_host(x, h);
+        look_at_defaults(x);
     }
 }
 
@@ -211,15 +222,10 @@ static void on_start(struct run *r, void *data, uint64_t number)
         sim_node_start(n);
 }
 
-static void end_early(struct run *r) __attribute__((noreturn));
-
 static void on_tick(struct run *r, void *data, uint64_t number)
 {
     if (r->sim.rest) // there is no operator any more
         return;
-    if (r->sim.plan->uneven && sim_uneven_edit_applies(sim_committed(&r->sim)) &&
-        sim_excused(&r->sim, EXCUSE_ONLY_EDITED_FILES))
-        end_early(r);
     if (run_damage_passes_for_valid(r) && sim_excused(&r->sim, EXCUSE_FOREIGN_BLOCK))
         end_early(r);
     run_service_tick(r);
