@@ -66,6 +66,7 @@ SLOW = 'tests/sim/runner/sim_run --quiet --jobs 1 --slow --seed {}'  # modulo 15
 OLD_VOTERS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/old-voters-return.plan'
 WRONG_CLOCK = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault clock-wrong --seeds 20'
 TIERED = 'tests/sim/runner/sim_run --quiet --jobs 1 --unsynced --tiered --faults-ms 15000 --fault power,wipe,store-error --seeds 30'
+GROWTH = 'tests/sim/runner/sim_run --quiet --jobs 1 --growth --faults-ms 15000 --fault crash,stop,cut --seeds 12'
 BLACKOUTS = 'tests/sim/runner/sim_run --quiet --jobs 1 --blackouts --faults-ms 12000 --seeds 40'
 SYNCS_LATER = BLACKOUTS + ' --unsynced'
 JOURNAL_TESTS = 'tests/unit/storage/test_storage journal'
@@ -236,8 +237,8 @@ BUGS = [
     Bug('leader-commits-alone', STATE, '|| partition_state_under_min_isr(s)', '', SEARCH.format('one-record')),
     Bug('crashed-replica-stays-eligible', 'core/controller/partition_change.c', 'b->unclean_count = unclean ? 1 : 0;', '',
         SEARCH.format('power-cut')),
-    Bug('eligible-beside-a-leader-that-commits', 'core/controller/partition_change.c', 'populate_elr(b); end_elr(b);', 'populate_elr(b);',
-        SEARCH.format('min-isr 14')),
+    Bug('eligible-beside-a-leader-that-commits', 'core/controller/partition_change.c', 'populate_elr(b); end_elr(b, leader);',
+        'populate_elr(b);', SEARCH.format('min-isr 14')),
     Bug('raised-minimum-forgets-the-eligible', 'core/controller/elr.c', 'p->isr_count < minimum ? p->elr_count : 0', '0', SEARCH.format('min-isr 14')),
     Bug('leaderless-isr-shrinks', 'core/controller/partition_change.c', 'keep_in_isr(b);', ';', SEARCH.format('synced-without-elr 12')),
     Bug('successor-lacks-acknowledged-records', 'core/replica/hand_over.c', '&& has_reached(s, o, needed_end(s));', ';',
@@ -483,6 +484,21 @@ BUGS = [
     Bug('commit-makes-new-partitions-old', 'core/group/offset_requests.c', 'stored && stored->known_partitions > 0 ?', 'false ?',
         'tests/unit/core/group/test_group new_partitions'),
     Bug('stored-time-ignored', 'core/replica/retention_clock.c', 'c->trusted.wall = stored;', ';', 'tests/unit/core/replica/test_replica retention_clock'),
+    Bug('leader-keeps-a-minimum-of-1', 'core/server/partition/topic_rules.c', 'by_factor ? MIN_ISR_BY_FACTOR :', 'by_factor ? 1 :', GROWTH),
+    Bug('three-replicas-acknowledge-alone', 'core/controller/controller_min_isr.c', '? MIN_ISR_BY_FACTOR : 1;', '? 1 : 1;', GROWTH),
+    Bug('leader-ignores-the-factor', STATE, 'min_isr_effective(s->min_isr,', 'min_isr_effective(s->min_isr == MIN_ISR_BY_FACTOR ? 1 : s->min_isr,',
+        SEARCH.format('factor-grows 10')),
+    Bug('controller-counts-added-replicas', 'core/controller/partition_change.c', 'leader, b->adding_count, 0)', 'leader, 0, 0)',
+        SEARCH.format('factor-grows 10')),
+    Bug('added-replicas-count', 'core/metadata/min_isr.c', 'adding_count == 0 || elr_count > 0', 'true', SEARCH.format('factor-grows 10')),
+    Bug('added-replicas-count-after-an-outage', 'core/controller/partition_change.c', 'end_elr(b, leader);', 'end_elr(b, b->p->leader);',
+        SEARCH.format('factor-grows 10')),
+    Bug('eligible-outlast-a-lowered-minimum', 'core/controller/partition_change.c',
+        'b->replicas_count, min_isr_uncounted(b->c->image, leader, b->adding_count, 0));',
+        'b->p->replicas_count, min_isr_uncounted(b->c->image, leader, b->adding_count > 0 ? b->p->adding_count : 0, 0));',
+        SEARCH.format('factor-grows 10')),
+    Bug('topics-do-not-grow', 'core/controller/controller_topics.c', 'default_factor_follow(following[i], records);', ';', GROWTH),
+    Bug('topics-stop-at-two-replicas', 'core/autopilot/autopilot_grow.c', 'p->replicas.count < FULL_FACTOR &&', 'p->replicas.count < 2 &&', GROWTH),
 
     # Locks
     Bug('locks-taken-in-reverse', 'core/server/upkeep/upkeep.c', 'mutex_lock(&p->io_lock); mutex_lock(&p->lock);',
