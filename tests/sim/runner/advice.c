@@ -142,22 +142,29 @@ static void set_clocks(struct run *r, const struct problem_subject *s)
     }
 }
 
+static bool is_low(const struct sim_node *n)
+{
+    return vfs_faulty_free_percent(world_host_disk(n->host)) < LOW_PERCENT;
+}
+
 // A fast producer can fill the smallest disk of an uneven plan. A warning about any other disk must end by
 // itself.
 static void enlarge_disk(struct run *r, const struct problem_subject *s)
 {
     struct sim_node *n = sim_broker(&r->sim, s->node);
-    if (r->sim.plan->uneven && r->sim.quiet &&
-        vfs_faulty_free_percent(world_host_disk(n->host)) < LOW_PERCENT) {
+    if (r->sim.plan->uneven && r->faults_over && is_low(n)) {
         sim_trace(&r->sim, "advice", "n%u gets a larger disk", n->index);
         vfs_faulty_set_size(world_host_disk(n->host), LARGE_DISK_BYTES, 0);
     }
 }
 
-// That disk can also fill up while the clients finish, and no replica on it catches up before it has room.
+// That disk can also fill up before all is well, and no replica on it catches up before it has room.
 void run_enlarge_full_disks(struct run *r)
 {
-    if (!r->sim.plan->uneven || !r->sim.quiet)
+    bool has_low_disk = false;
+    for (unsigned i = 0; r->sim.plan->uneven && r->faults_over && i < plan_nodes(r->sim.plan); i++)
+        has_low_disk |= is_low(sim_cluster_node(r->sim.cluster, i));
+    if (!has_low_disk)
         return;
     struct arena arena;
     arena_init(&arena);
