@@ -139,16 +139,24 @@ bool partition_change__acceptable(const struct partition_change *b, broker_id id
 }
 
 // ---- ELR ----
-// What the leader asks for after this change, if no replica is eligible. A change that removes replicas can
-// lower a minimum that goes by the factor, and the leader then commits without the eligible ones.
+// What the leader asks for if no replica is eligible. `leader` is the one that leads after this change.
 //
-// A partition may get its leader back while a move adds replicas. Those count if there is no leader, so
-// another replica would stay eligible, and the move would stop writes that succeed without it. So `leader` is
-// the one that this change elects, if it elects one.
+// A minimum by factor falls when a change removes replicas, and the leader then commits without the eligible
+// ones. It would also rise if a move's new replicas counted, as they do without a leader, and so stop writes
+// that succeed without the move. So it goes by the partition as it will be.
+//
+// For a configured minimum, new replicas count from the change that ends their move. Those that this change
+// removes still count, as in Kafka; if all others are in sync, none can be eligible.
 static int32_t effective_min_isr(const struct partition_change *b, broker_id leader)
 {
-    return min_isr_effective(controller__min_isr(b->c, b->topic), b->replicas_count,
-                             min_isr_uncounted(b->c->image, leader, b->adding_count, 0));
+    const struct image *img = b->c->image;
+    int32_t configured = controller__min_isr(b->c, b->topic);
+    if (configured == MIN_ISR_BY_FACTOR)
+        return min_isr_effective(configured, b->replicas_count,
+                                 min_isr_uncounted(img, leader, b->adding_count, 0));
+    int32_t adding = b->adding_count > 0 ? b->p->adding_count : 0;
+    return min_isr_effective(configured, b->p->replicas_count,
+                             min_isr_uncounted(img, b->p->leader, adding, 0));
 }
 
 static void add_once(broker_id *ids, int32_t *count, broker_id id)

@@ -494,10 +494,10 @@ BUGS = [
     Bug('added-replicas-count-after-an-outage', 'core/controller/partition_change.c', 'end_elr(b, leader);', 'end_elr(b, b->p->leader);',
         SEARCH.format('factor-grows 10')),
     Bug('eligible-outlast-a-lowered-minimum', 'core/controller/partition_change.c',
-        'b->replicas_count, min_isr_uncounted(b->c->image, leader, b->adding_count, 0));',
-        'b->p->replicas_count, min_isr_uncounted(b->c->image, leader, b->adding_count > 0 ? b->p->adding_count : 0, 0));',
+        'b->replicas_count, min_isr_uncounted(img, leader, b->adding_count, 0));',
+        'b->p->replicas_count, min_isr_uncounted(img, leader, b->adding_count > 0 ? b->p->adding_count : 0, 0));',
         SEARCH.format('factor-grows 10')),
-    Bug('topics-do-not-grow', 'core/controller/controller_topics.c', 'default_factor_follow(following[i], records);', ';', GROWTH),
+    Bug('topics-do-not-grow', 'core/controller/controller_topics.c', 'default_factor_follow(c->image, records);', ';', GROWTH),
     Bug('topics-stop-at-two-replicas', 'core/autopilot/autopilot_grow.c', 'p->replicas.count < FULL_FACTOR &&', 'p->replicas.count < 2 &&', GROWTH),
 
     # Locks
