@@ -318,7 +318,6 @@ struct plan {
     uint32_t mild_ms;          // for which an ISR may be short (runner/mild.c); 0: the faults are not mild
     bool keeps_leaders;        // they are so mild that no leader may move either
     uint32_t lone_broker;      // the id of the only one in a second rack; 0: there are no racks
-    bool watchdogs;            // they see a stuck disk, as they always do with latency_ms or pause_ms
     bool appends_block;        // see WORLD_APPENDS_BLOCK
                                // With pause_ms the faults come in rounds (runner/pauses.c).
     uint32_t pause_ms;         // no round may stall the producer for longer; 0: there are none

@@ -76,7 +76,6 @@ static const struct setting settings[] = {
     NUMBER("mild-ms", mild_ms, 0, 600000),
     FLAG("keeps-leaders", keeps_leaders),
     NUMBER("lone-broker", lone_broker, 0, PLAN_NODES_MAX),
-    FLAG("watchdogs", watchdogs),
     FLAG("appends-block", appends_block),
     NUMBER("pause-ms", pause_ms, 0, 600000),
     NUMBER("named-ms", named_ms, 0, 600000),

@@ -264,7 +264,7 @@ static void begin(struct run *r)
     run_size_zones(r);
     if (p->latency_ms)
         world_set_disks(s->world, p->appends_block ? WORLD_APPENDS_BLOCK : WORLD_CALLS_WAIT);
-    if (p->latency_ms || p->watchdogs)
+    if (p->latency_ms)
         run_show_hung_disks(r);
     if (r->report && r->report->same_as)
         world_shake_memory(s->world, (uint64_t)getpid());
