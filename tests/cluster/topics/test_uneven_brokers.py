@@ -185,9 +185,9 @@ def test_the_controller_decides_what_a_brokers_file_leaves_unset_for_an_automati
 
 
 @pytest.mark.parametrize('role', ['broker', 'controller'])
-def test_the_example_files_of_separate_nodes_give_three_replicas(role):
+def test_the_example_files_of_separate_nodes_leave_the_replicas_to_the_cluster(role):
     lines = Path(kraft.TOP, f'deploy/config/{role}.properties').read_text().splitlines()
-    assert {'default.replication.factor=3', 'min.insync.replicas=2'} <= set(lines)
+    assert not [line for line in lines if line.startswith(('default.replication.factor', 'min.insync.replicas'))]
 
 
 @pytest.mark.parametrize('role', ['broker', 'controller', 'combined'])

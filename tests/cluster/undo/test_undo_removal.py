@@ -229,7 +229,8 @@ def test_routine_trims_are_one_entry_that_ends_and_leave_the_metadata_alone(clus
 
 
 def test_ordinary_expiry_compaction_and_a_time_of_zero_keep_nothing(cluster):
-    brokers = start(cluster, configs=EACH_BATCH | {'retention.ms': 1000})
+    # With the producer's time, a slow write would have expired on arrival, and be kept.
+    brokers = start(cluster, configs=EACH_BATCH | {'retention.ms': 1000, 'message.timestamp.type': 'LogAppendTime'})
     brokers.create_topic('compacted', [[11]], {'cleanup.policy': 'compact'})
     write(brokers, 3)
     kraft.wait_for('the expiry', lambda: start_of(brokers) == 3)
