@@ -3,6 +3,7 @@
 #include "core/group/new_partitions.h"
 
 #include "core/controller/undo/positions.h"
+#include "core/group/classic.h"
 #include "core/group/footprint.h"
 #include "core/group/offsets.h"
 #include "core/metadata/delta.h"
@@ -90,18 +91,43 @@ void new_partitions_start(struct group *g)
     start_subscribed(g, g->shard->image);
 }
 
-static bool adds_partitions(const struct image_delta *delta)
+// The group would get these offsets when a member returns. But an undo, a backup or a mirror copies only the
+// offsets that exist, and the copy would not know that the partition is new. A consumer that assigns itself
+// never had a membership, and would lag in such a partition for ever.
+static void start_absent(struct group *g, const struct image *before)
 {
-    for (int64_t i = 0; i < delta->partitions_count; i++)
-        if (!delta->partitions[i].before && delta->partitions[i].after)
-            return true;
-    return false;
+    if (!group_reconciled(g) && !(g->classic && g->classic->protocol_type.len > 0))
+        return;
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&g->offsets, &at));) {
+        const struct topic_offsets *stored = slot->value;
+        const struct image_topic *t = image_topic_named(g->shard->image, stored->name);
+        if (t)
+            start_topic(g, t, before);
+    }
+}
+
+enum addition { ADDS_NOTHING, ADDS_TOPICS, EXTENDS_A_TOPIC };
+
+static enum addition addition_of(const struct image_delta *delta)
+{
+    enum addition most = ADDS_NOTHING;
+    for (const struct delta_partition *d = delta->partitions; d < delta->partitions + delta->partitions_count;
+         d++) {
+        if (d->before || !d->after)
+            continue;
+        if (image_topic(delta->from, topic_id(d->topic)))
+            return EXTENDS_A_TOPIC;
+        most = ADDS_TOPICS;
+    }
+    return most;
 }
 
 void new_partitions_follow(struct shard *s, const struct image_delta *delta)
 {
     const struct hmap *groups = &group_shard_of(s)->groups;
-    if (hmap_count(groups) == 0 || !adds_partitions(delta))
+    enum addition addition = hmap_count(groups) > 0 ? addition_of(delta) : ADDS_NOTHING;
+    if (addition == ADDS_NOTHING)
         return;
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(groups, &at)); shard_end_step(s)) {
@@ -110,7 +136,10 @@ void new_partitions_follow(struct shard *s, const struct image_delta *delta)
             g->first_topic_seen = NO_TOPIC_ORDINAL;
         else if (g->first_topic_seen == NO_TOPIC_ORDINAL)
             g->first_topic_seen = image_next_ordinal(delta->from);
-        start_subscribed(g, delta->from);
+        if (!group_is_empty(g))
+            start_subscribed(g, delta->from);
+        else if (addition == EXTENDS_A_TOPIC)
+            start_absent(g, delta->from);
     }
 }
 

@@ -9,8 +9,7 @@
 //     group has been away;
 //   - it was added while a member was subscribed to the topic; or
 //   - its topic is recent, and the group had members when it was created. A classic client resolves its
-//   pattern
-//     itself, so its subscription names such a topic only later.
+//     pattern itself, so its subscription names such a topic only later.
 #ifndef KRAFT_GROUP_NEW_PARTITIONS_H
 #define KRAFT_GROUP_NEW_PARTITIONS_H
 

@@ -149,6 +149,7 @@ static void judge_power_cut(struct survival_facts *f, const struct image *image,
 struct loss_trial {
     const struct image *image;
     const struct machines *machines;
+    struct full_dirs full;
     bool of_machine; // else of a node
     int32_t file_min_isr;
     int32_t staying_brokers; // see is_leaving
@@ -215,13 +216,24 @@ static enum margin margin_of_brokers(struct loss_trial *l)
     return count_survivors(l) == 0 ? MARGIN_USED_UP : MARGIN_LEFT;
 }
 
+// Such a replica stays in sync for as long as nothing is written, and then cannot take its share.
+static bool is_on_full_disk(struct full_dirs full, const struct image_partition *p, broker_id id)
+{
+    for (int32_t i = 0; i < full.count; i++)
+        if (uuid_equal(full.ids[i], partition_directory_of(p, id)))
+            return true;
+    return false;
+}
+
 // A broker that has left may still be listed in an ISR.
 static int32_t surviving_isr(struct loss_trial *l, const struct image_partition *p)
 {
     for (int32_t i = 0; i < p->isr_count; i++) {
         broker_id id = partition_isr(p)[i];
         int32_t node = machines_find_broker(l->machines, id);
-        if (node >= 0 && image_broker_serves(l->machines->nodes[node].broker, partition_directory_of(p, id)))
+        if (node >= 0 &&
+            image_broker_serves(l->machines->nodes[node].broker, partition_directory_of(p, id)) &&
+            !is_on_full_disk(l->full, p, id))
             add_member(l, node);
     }
     return count_survivors(l);
@@ -312,6 +324,7 @@ static void judge_losses(struct survival_facts *f, const struct image *image, in
     size_t nodes = (size_t)f->machines.nodes_count;
     struct loss_trial l = {.image = image,
                            .machines = &f->machines,
+                           .full = f->full,
                            .file_min_isr = file_min_isr,
                            .members = arena_alloc(arena, (nodes + IMAGE_REPLICAS_MAX) * sizeof *l.members),
                            .in_unit = arena_zalloc(arena, (nodes + 1) * sizeof *l.in_unit)};
@@ -334,7 +347,10 @@ static void judge_writes(struct survival_facts *f, const struct image *image, co
         if (!p)
             continue;
         int32_t min_isr = min_isr_effective_of(image, p, configured);
-        refusing += p->leader == LEADER_NONE || p->isr_count < min_isr;
+        int32_t writable = 0;
+        for (int32_t i = 0; i < p->isr_count; i++)
+            writable += !is_on_full_disk(f->full, p, partition_isr(p)[i]);
+        refusing += p->leader == LEADER_NONE || writable < min_isr;
         acknowledges_alone |= min_isr < min_isr_asked(MIN_ISR_BY_FACTOR, p->replicas_count - p->adding_count);
     }
     f->refusing_partitions += refusing;
@@ -345,7 +361,7 @@ static void judge_writes(struct survival_facts *f, const struct image *image, co
 }
 
 const struct survival *survival_of(const struct image *image, struct survival_voters voters,
-                                   int32_t file_min_isr, struct arena *arena)
+                                   struct full_dirs full, int32_t file_min_isr, struct arena *arena)
 {
     // Where the cluster stores no minimum, a leader applies its own file and not the controller's.
     int32_t of_brokers =
@@ -353,6 +369,7 @@ const struct survival *survival_of(const struct image *image, struct survival_vo
     file_min_isr = of_brokers > 0 ? of_brokers : file_min_isr;
     struct survival_facts f = {.machines = machines_of(image, voters.all, arena),
                                .voters = voters,
+                               .full = full,
                                .topics_count = image_topic_count(image)};
     judge_power_cut(&f, image, arena);
     judge_losses(&f, image, file_min_isr, arena);

@@ -34,9 +34,15 @@ struct survival_voters {
     struct broker_list missing; // those that are down or behind
 };
 
+// The log directories that take no writes, as their brokers' heartbeats say.
+struct full_dirs {
+    struct uuid *ids;
+    int32_t count;
+};
+
 // Any thread. The result is in the arena. `file_min_isr` is that of the controller's file.
 const struct survival *survival_of(const struct image *image, struct survival_voters voters,
-                                   int32_t file_min_isr, struct arena *arena);
+                                   struct full_dirs full, int32_t file_min_isr, struct arena *arena);
 
 // These are in JSON and in the labels of a metric.
 const char *failure_name(enum failure failure);

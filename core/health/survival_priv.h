@@ -37,6 +37,7 @@ struct loss_facts {
 struct survival_facts {
     struct machines machines;
     struct survival_voters voters;
+    struct full_dirs full;
     int64_t topics_count;
     enum survival_state power_cut;
     struct topic_tally unsynced;

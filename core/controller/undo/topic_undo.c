@@ -193,6 +193,20 @@ static void note_missing(struct controller *c, struct uuid topic, partition_id i
     controller__note_loss(c, loss, records);
 }
 
+// A topic that follows the cluster would have given up its replicas on the brokers that have left since. With
+// them it could not reach its minimum ISR. It gains others as brokers join.
+static struct kept_partition without_unregistered(struct controller *c, const struct kept_partition *p)
+{
+    struct broker_list gone = broker_list_create(c->arena, p->replicas.count);
+    for (int32_t i = 0; i < p->replicas.count; i++)
+        if (!image_broker(c->image, p->replicas.ids[i]))
+            gone.ids[gone.count++] = p->replicas.ids[i];
+    if (gone.count == p->replicas.count)
+        return *p;
+    return (struct kept_partition){broker_list_minus(c->arena, p->replicas, gone),
+                                   broker_list_minus(c->arena, p->holders, gone)};
+}
+
 static struct refusal add_partition(struct controller *c, struct uuid topic, partition_id index,
                                     const struct kept_partition *p, leader_epoch epoch,
                                     struct record_list *records)
@@ -237,8 +251,9 @@ struct refusal topic_undo_begin(struct controller *c, const struct event *e, con
     struct kp_topic_record *created = &record_list_add(records, METADATA_TOPIC, 0)->body.topic;
     created->name = arena_dup_slice(c->arena, name);
     created->topic_id = id;
-    if (topic_follows_cluster(c->image, e->topic_id) ||
-        !slice_is_null(event_detail(c->image, e->id, KEPT_FOLLOWS_KEY)))
+    bool follows = topic_follows_cluster(c->image, e->topic_id) ||
+                   !slice_is_null(event_detail(c->image, e->id, KEPT_FOLLOWS_KEY));
+    if (follows)
         default_factor_follow(c->image, records);
     for (int32_t i = 0; i < topic->configs_count; i++)
         config_record_add(records, CONFIG_RESOURCE_TOPIC, name, topic->configs[i].key,
@@ -250,6 +265,8 @@ struct refusal topic_undo_begin(struct controller *c, const struct event *e, con
         const struct kept_partition *p = &topic->partitions[i];
         bool is_missing = topic->needs_holders && !has_registered_holder(c, p);
         partitions[i] = is_missing ? start_empty(c, p->replicas, i) : *p;
+        if (follows)
+            partitions[i] = without_unregistered(c, &partitions[i]);
         no = add_partition(c, id, i, &partitions[i], origin.epoch, records);
         if (is_missing && no.code == KE_NONE)
             note_missing(c, id, i, p->replicas.ids[0], records);

@@ -177,8 +177,24 @@ struct cluster_state {
     const struct controller_opts *opts;
     const struct image *image; // one reference; NULL unless this is the active controller
     struct survival_voters voters;
+    struct full_dirs full;
     bool serving;
 };
+
+static struct full_dirs list_full_dirs(const struct controller_sessions *sessions, struct arena *arena)
+{
+    size_t room = 1, at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&sessions->by_id, &at));)
+        room += ((const struct controller_session *)slot->value)->full_dirs_count;
+    struct full_dirs full = {.ids = arena_alloc(arena, room * sizeof *full.ids)};
+    at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&sessions->by_id, &at));) {
+        const struct controller_session *s = slot->value;
+        for (uint32_t i = 0; i < s->full_dirs_count; i++)
+            full.ids[full.count++] = s->full_dirs[i];
+    }
+    return full;
+}
 
 static struct cluster_state examine_on_loop(struct problems *list, struct controller_node *cn)
 {
@@ -193,6 +209,7 @@ static struct cluster_state examine_on_loop(struct problems *list, struct contro
                                   .voters = examine_quorum(list, cn),
                                   .serving = controller_node_is_serving(cn)};
     if (state.serving) {
+        state.full = list_full_dirs(&cn->sessions, list->arena);
         examine_autopilot(list, cn);
         examine_moves(list, cn);
         examine_latency(list, cn);
@@ -216,7 +233,7 @@ static void examine_metadata(struct problems *list, struct cluster_state state)
                            .arena = list->arena};
     problems_of_image(list, image_visible(state.image), state.opts->min_insync_replicas, state.voters.all);
     if (state.serving)
-        list->survival = survival_of(image_visible(state.image), state.voters,
+        list->survival = survival_of(image_visible(state.image), state.voters, state.full,
                                      state.opts->min_insync_replicas, list->arena);
     examine_logins(list, &c);
     if (state.serving && lockout_nobody_can_grant(&c))

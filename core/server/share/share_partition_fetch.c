@@ -74,8 +74,8 @@ static log_offset take_batch(struct share_partition *sp, struct share_visit *v, 
                              struct piece *piece)
 {
     const struct read_batch *b = share_reader_find(sp->reader, next);
-    if (b->first > next || b->aborted) {
-        log_offset last = b->aborted ? b->last : b->first - 1;
+    if (b->first > next || b->is_skipped) {
+        log_offset last = b->is_skipped ? b->last : b->first - 1;
         window_skip(&sp->window, next, last);
         return last + 1;
     }

@@ -40,6 +40,14 @@ static bool is_aborted(struct partition_read *read, const uint8_t *header)
     return false;
 }
 
+// Kafka delivers a marker, or a batch that compaction has emptied, and lets the client acknowledge the gap.
+// librdkafka does not if it gets nothing else. Without a delivery limit, that offset would then hold back its
+// partition for ever. So the broker passes such a batch itself.
+static bool is_blank(const uint8_t *header)
+{
+    return batch_is_control(header) || batch_count(header) == 0;
+}
+
 // The bytes are verified, but memory can fail too, and a wrong offset would have records archived.
 static bool is_plausible(const struct share_reader *r, const uint8_t *header, size_t bytes_left)
 {
@@ -75,11 +83,12 @@ static int list_batches(struct share_reader **reader, struct partition_read *rea
         const uint8_t *header = r->memory ? r->memory->data + pos : copy;
         if (!is_plausible(r, header, r->range.len - pos))
             return ERR_CORRUPT;
-        r = *reader = add_batch(r, (struct read_batch){.first = batch_base_offset(header),
-                                                       .last = batch_last_offset(header),
-                                                       .pos = pos,
-                                                       .size = (uint32_t)batch_size(header),
-                                                       .aborted = is_aborted(read, header)});
+        r = *reader =
+            add_batch(r, (struct read_batch){.first = batch_base_offset(header),
+                                             .last = batch_last_offset(header),
+                                             .pos = pos,
+                                             .size = (uint32_t)batch_size(header),
+                                             .is_skipped = is_aborted(read, header) || is_blank(header)});
         pos += (uint32_t)batch_size(header);
     }
     return 0;

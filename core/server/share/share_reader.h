@@ -10,7 +10,7 @@
 struct read_batch {
     log_offset first, last; // inclusive
     uint32_t pos, size;     // bytes, from the start of the stretch
-    bool aborted;           // only with read_committed
+    bool is_skipped;        // it has nothing to deliver
 };
 
 struct share_reader {

@@ -65,6 +65,19 @@ def wait_in_store_only(node, topic, end):
         kraft.wait_for('local retention', lambda: remote_wire.list_offset(client, topic, remote_wire.LOCAL_START).offset >= end)
 
 
+def test_no_member_has_to_acknowledge_a_marker(node):
+    """librdkafka does not if the marker comes alone, and the queue would wait for it for ever."""
+    create(node, 'marked')
+    producer = txn_wire.Producer([node], 'marked')
+    assert producer.send('marked', 'aborted') == producer.end(False) == wire.NONE
+    with wire.Client(node.port) as client:
+        kraft.wait_for('the marker', lambda: client.end_offset('marked') == 2)
+    produce(node, 'marked', 'job')
+    partition = start(node, 'marked')
+    with ShareSession(node.port, 'marked', [partition]) as session:
+        assert session.acquire()[partition] == [(2, 2, 1)]
+
+
 def test_a_tiered_partition_delivers_committed_records_from_the_store(node):
     create(node, 'cold', ONE_BATCH_A_SEGMENT, 'remote.storage.enable=true', 'local.retention.bytes=1', 'retention.ms=-1')
     producer = txn_wire.Producer([node], 'cold')

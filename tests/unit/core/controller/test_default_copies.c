@@ -12,6 +12,8 @@
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "core/protocol/gen/incremental_alter_configs_response.h"
 #include "core/metadata/undo/undo_rule.h"
+#include "core/protocol/gen/unregister_broker_request.h"
+#include "core/protocol/gen/unregister_broker_response.h"
 #include "tests/unit/core/controller/flight.h"
 #include "tests/unit/test_group.h"
 
@@ -295,13 +297,20 @@ static void a_topic_that_an_earlier_release_listed_as_growing_grows(void **state
     assert_int_equal(count_with(f, 2), 2);
 }
 
-static void the_mark_returns_with_an_undo(void **state)
+static void an_undo_brings_the_mark_back_but_no_broker_that_has_left(void **state)
 {
     struct cluster *k = &((struct flight *)*state)->k;
-    cluster_brokers(k, 1, 1);
+    cluster_brokers(k, 1, 3);
     cluster_set_config(k, CONFIG_RESOURCE_BROKER, "", UNDO_TIME_KEY, "1000");
     assert_int_equal(cluster_create(k, "t", 1, -1), KE_NONE);
     delete_t(k);
+    for (broker_id id = 2; id <= 3; id++) {
+        struct kp_unregister_broker_response left;
+        cluster_gone(k, id);
+        controller_unregister_broker(cluster_op(k), &(struct kp_unregister_broker_request){.broker_id = id},
+                                     &left, &k->records);
+        cluster_commit(k);
+    }
     int32_t count = 0;
     const struct event *events = events_list(k->img, &k->arena, &count);
     struct kp_alter_history_request in = {.id = events[count - 1].id, .action = HISTORY_UNDO};
@@ -309,6 +318,7 @@ static void the_mark_returns_with_an_undo(void **state)
     controller_alter_history(cluster_op(k), &in, &out, &k->records);
     cluster_commit(k);
     assert_true(follows(k, "t"));
+    assert_list(k, "t", replicas, ON(1));
 }
 
 // ---- the minimum ----
@@ -456,7 +466,7 @@ TEST_GROUP("default_copies")
         T(cancelled_growth_waits_for_the_operator),
         T(growth_waits_for_the_end_of_a_migration),
         T(a_topic_that_an_earlier_release_listed_as_growing_grows),
-        T(the_mark_returns_with_an_undo),
+        T(an_undo_brings_the_mark_back_but_no_broker_that_has_left),
         T(three_replicas_have_a_minimum_of_two_with_and_without_the_elr),
         T(the_new_replica_of_a_move_does_not_raise_the_minimum),
         T(an_older_broker_ends_the_rule_and_the_elr_before_it_leads),

@@ -42,6 +42,7 @@ static void so_does_one_that_was_added_while_the_group_and_its_coordinator_were_
     assert_int_equal(leave(f, &a), KE_NONE);
     grow_unseen(f, PARTITIONS + 1);
     publish(f);
+    assert_int_equal(committed(f, "t", PARTITIONS + 1), 0); // at once, so that a backup or an undo has it
     assert_int_equal(beat(f, &b), KE_NONE);
     assert_int_equal(committed(f, "t", PARTITIONS + 1), 0);
 }

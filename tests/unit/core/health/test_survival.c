@@ -19,11 +19,13 @@
 
 static struct cluster k;
 static struct survival_voters voters;
+static struct full_dirs full;
 
 static int set_up(void **state)
 {
     static const int32_t three[] = {1, 2, 3};
     cluster_init(&k);
+    full.count = 0;
     k.opts.replication_factor = 0;
     k.opts.min_insync_replicas = 0;
     voters = (struct survival_voters){.all = broker_list_of(three, 3)};
@@ -91,7 +93,7 @@ static void three_nodes(struct boot b)
 
 static const struct survival *judge(void)
 {
-    return survival_of(k.img, voters, 1, &k.arena);
+    return survival_of(k.img, voters, full, 1, &k.arena);
 }
 
 #define assert_state(failure, name) assert_string_equal(survival_state_name(judge()->states[failure]), name)
@@ -279,12 +281,22 @@ static void no_topic_waits_for_a_broker_that_was_drained(void **state)
     assert_int_equal(cluster_create(&k, "orders", 1, -1), KE_NONE);
     boot(2, (struct boot){0});
     boot(3, (struct boot){0});
-    assert_int_equal(survival_of(k.img, voters, 0, &k.arena)->states[FAILURE_NODE_LOSS], SURVIVAL_GROWING);
+    assert_int_equal(survival_of(k.img, voters, full, 0, &k.arena)->states[FAILURE_NODE_LOSS],
+                     SURVIVAL_GROWING);
     (void)cluster_op(&k);
     drain__set_mark(k.img, 2, true, &k.records);
     drain__set_mark(k.img, 3, true, &k.records);
     cluster_commit(&k);
-    assert_int_equal(survival_of(k.img, voters, 0, &k.arena)->states[FAILURE_NODE_LOSS], SURVIVAL_NO);
+    assert_int_equal(survival_of(k.img, voters, full, 0, &k.arena)->states[FAILURE_NODE_LOSS], SURVIVAL_NO);
+}
+
+static void a_replica_on_a_full_disk_is_no_margin(void **state)
+{
+    boot_all(3, (struct boot){0});
+    create("orders", IDS(1, 2, 3));
+    struct uuid dir = image_broker(k.img, 3)->log_dirs[0];
+    full = (struct full_dirs){&dir, 1};
+    assert_says(ONLY_POWER_CUT "a machine (topic orders would refuse writes with acks=all)");
 }
 
 static void a_load_balancer_is_not_a_shared_machine(void **state)
@@ -316,6 +328,7 @@ TEST_GROUP("survival")
         TEST(two_nodes_on_one_host_fail_together),
         TEST(the_containers_of_one_host_are_one_machine),
         TEST(no_topic_waits_for_a_broker_that_was_drained),
+        TEST(a_replica_on_a_full_disk_is_no_margin),
         TEST(a_load_balancer_is_not_a_shared_machine),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
