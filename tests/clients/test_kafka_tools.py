@@ -49,7 +49,7 @@ def test_topics_are_created_listed_described_grown_and_deleted(node):
     kafka.tool('TopicCommand', *broker(node), '--create', '--topic', 'tool', '--partitions', '3', '--replication-factor', '1', '--config', 'retention.ms=1000')
     assert 'tool' in kafka.tool('TopicCommand', *broker(node), '--list').split()
     described = kafka.tool('TopicCommand', *broker(node), '--describe', '--topic', 'tool')
-    assert 'PartitionCount: 3\tReplicationFactor: 1\tConfigs: min.insync.replicas=1,retention.ms=1000' in described
+    assert 'PartitionCount: 3\tReplicationFactor: 1\tConfigs: retention.ms=1000' in described
     assert described.count('Leader: 1\tReplicas: 1\tIsr: 1') == 3
     kafka.tool('TopicCommand', *broker(node), '--alter', '--topic', 'tool', '--partitions', '5')
     assert 'PartitionCount: 5' in kafka.tool('TopicCommand', *broker(node), '--describe', '--topic', 'tool')

@@ -128,7 +128,7 @@ def start_in_racks(cluster, voter_racks, broker_racks):
 def two_replicas_in_one_rack(cluster, operator):
     brokers = start_in_racks(cluster, 'abc', 'abbc')
     brokers.create_topic('spread', [[11, 12, 14]], {'min.insync.replicas': 2})
-    brokers.create_topic('lenient', [[11, 12, 13]])
+    brokers.create_topic('lenient', [[11, 12, 13]], {'min.insync.replicas': 1})
     assert 'rack_loss' not in kraft.admin(brokers[11].address, 'health', '-o', 'json').stdout
     brokers.create_topic('strict', [[11, 12, 13]], {'min.insync.replicas': 2})
     assert operator.sees(brokers[11]) == 'the loss of rack b would stop writes to 1 partition: strict-0'

@@ -209,8 +209,8 @@ def test_a_share_group_forgets_what_it_accepted_in_a_drill_behind_an_open_record
     west.write('ahead-acks', b'test', b'test')
     [partition] = share_wire.join(west.nodes, 'ahead-acks', 'member', ['ahead-acks'])
     with share_wire.ShareSession(west.wait_leader('ahead-acks').port, 'ahead-acks', [partition]) as session:
-        [(_, last, _)] = session.acquire()[partition]
-        assert session.acknowledge({partition: [(2, last, share_wire.ACCEPT)]}, close=True)[partition].ack_error == 0
+        _, (first, last, _) = session.acquire()[partition]  # the promotion's marker is between them
+        assert session.acknowledge({partition: [(first, last, share_wire.ACCEPT)]}, close=True)[partition].ack_error == 0
     for node in west.nodes:
         with wire.Client(node.port) as client:
             share_wire.heartbeat(client, 'ahead-acks', 'member', -1)
