@@ -330,6 +330,7 @@ static void judge_losses(struct survival_facts *f, const struct image *image, in
                            .in_unit = arena_zalloc(arena, (nodes + 1) * sizeof *l.in_unit)};
     for (int32_t i = 0; i < f->machines.brokers_count; i++)
         l.staying_brokers += !is_leaving(image, f->machines.nodes[i].id);
+    f->staying_brokers = l.staying_brokers;
     f->node_loss = judge_loss(&l, f);
     l.of_machine = true;
     f->machine_loss = f->machines.count < f->machines.nodes_count ? judge_loss(&l, f) : f->node_loss;

@@ -38,6 +38,7 @@ struct survival_facts {
     struct machines machines;
     struct survival_voters voters;
     struct full_dirs full;
+    int32_t staying_brokers; // not drained and empty
     int64_t topics_count;
     enum survival_state power_cut;
     struct topic_tally unsynced;

@@ -130,7 +130,7 @@ static const char *loss_reasons(const struct survival_facts *f, const struct los
     const char *text = quorum_reason(f, loss->quorum);
     if (loss->brokers == MARGIN_NEVER)
         return join(arena, text, "; ",
-                    m->brokers_count == 1 ? "it has only one broker" : "all brokers share one machine");
+                    f->staying_brokers <= 1 ? "it has only one broker" : "all brokers share one machine");
     text = join(arena, text, "; ", loss->brokers == MARGIN_USED_UP ? "no broker would be left" : "");
     text = join(arena, text, "; ", topic_reasons(loss, arena));
     if (loss->topics[RISK_SHARED_MACHINE].count > 0 ||

@@ -287,7 +287,7 @@ static void no_topic_waits_for_a_broker_that_was_drained(void **state)
     drain__set_mark(k.img, 2, true, &k.records);
     drain__set_mark(k.img, 3, true, &k.records);
     cluster_commit(&k);
-    assert_int_equal(survival_of(k.img, voters, full, 0, &k.arena)->states[FAILURE_NODE_LOSS], SURVIVAL_NO);
+    assert_says(ONLY_POWER_CUT "a machine (it has only one broker)");
 }
 
 static void a_replica_on_a_full_disk_is_no_margin(void **state)
