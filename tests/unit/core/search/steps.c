@@ -38,14 +38,17 @@ bool steps__spend(uint8_t *count, int limit)
 static void apply_decision(struct state *s, const struct decision *d)
 {
     const struct metadata *m = &d->metadata;
+    // A move that completes may take away the only other replica that was known to be whole.
+    bool removes_others = set_count(s->metadata.isr & m->replicas) == 1 && set_count(s->metadata.isr) > 1 &&
+                          set_count(s->metadata.elr) == 0;
     s->metadata = *m;
     s->epoch += d->new_epochs;
     if (d->changes_partition)
         FOR_EACH_BROKER (id)
             s->replicas[id].leadership.is_current = false;
     s->history.loss_is_listed |= d->lists_loss;
-    bool forgets_others =
-        min_isr_effective(m->min_isr, set_count(m->replicas), m->uncounted) == 1 || bound.without_elr;
+    bool forgets_others = min_isr_effective(m->min_isr, set_count(m->replicas), m->uncounted) == 1 ||
+                          bound.without_elr || removes_others;
     if (m->leader != NOBODY)
         s->history.has_led_alone = set_count(m->isr) == 1 && (forgets_others || s->history.has_led_alone);
 }
