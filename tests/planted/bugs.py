@@ -296,8 +296,8 @@ BUGS = [
     Bug('partial-copy-ignores-a-loss', 'core/replica/follower_reach.c', '&& shows_loss(at, a)', '&& shows_loss(at, a) && false', COMPACTED_REPLICAS),
 
     # Share groups
-    Bug('aborted-records-are-shared', 'core/server/share/share_reader.c', '.aborted = is_aborted(read, header)',
-        '.aborted = is_aborted(read, header) && false', SHARE),
+    Bug('aborted-records-are-shared', 'core/server/share/share_reader.c', '.is_skipped = is_aborted(read, header)',
+        '.is_skipped = (is_aborted(read, header) && false)', SHARE),
     Bug('held-records-acquired-again', 'core/share/window_acquire.c', 'if (!run_is_offered(&w->runs[i]))',
         'if (!run_is_offered(&w->runs[i]) && !run_rests_in(&w->runs[i], SHARE_ACQUIRED))', SHARE),
     Bug('acceptances-past-a-gap-not-stored', 'core/share/window_store.c', 'if (r->sent || w->restate)',

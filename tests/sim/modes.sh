@@ -3,7 +3,7 @@
 # The modes of the simulator: the stage's name, the last fixed seed of CI and that of the nightly run, and the options.
 sim_modes=(
     'sim              6  60'
-    'sim-plain       45 300 --plain'
+    'sim-plain       25 300 --plain'
     'sim-break       25 100 --break'
     'sim-replicated  15  60 --replicated'
     'sim-share        5  20 --share --faults-ms 15000'

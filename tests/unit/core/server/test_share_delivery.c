@@ -362,15 +362,15 @@ static void aborted_records_are_archived_by_default(void **unused)
     share_append_transactional(8, 0, 2); // 3-4
     share_end_transaction(8, true);      // 5
     assert_string_equal(member_fetch(m), "");
-    share_end_transaction(7, false);     // 6
-    share_append_transactional(7, 3, 2); // 7-8
-    share_end_transaction(7, true);      // 9
-    share_append_transactional(7, 5, 2); // 10-11, aborted
-    share_end_transaction(7, false);     // 12
-    share_append_transactional(8, 2, 1); // open
-    assert_string_equal(member_fetch(m), "3-9x1 12-12x1");
-    member_add_ack(m, 3, 9, "aaggaag");
-    assert_int_equal(member_ack(m, 12, 12, "g"), KE_NONE);
+    share_end_transaction(7, false);                     // 6
+    share_append_transactional(7, 3, 2);                 // 7-8
+    share_end_transaction(7, true);                      // 9
+    share_append_transactional(7, 5, 2);                 // 10-11, aborted
+    share_end_transaction(7, false);                     // 12
+    share_append_transactional(8, 2, 1);                 // open
+    assert_string_equal(member_fetch(m), "3-4x1 7-8x1"); // and no marker
+    member_add_ack(m, 3, 4, "a");
+    assert_int_equal(member_ack(m, 7, 8, "a"), KE_NONE);
     assert_int_equal(coordinator.states[0].start, 13);
 }
 
@@ -392,7 +392,7 @@ static void a_waiting_fetch_follows_a_change_to_read_committed(void **unused)
     share_end_transaction(7, false);     // 5
     assert_false(client_has_reply(m->client));
     share_end_transaction(8, true);
-    assert_string_equal(member_receive(m), "3-6x1");
+    assert_string_equal(member_receive(m), "3-4x1");
 }
 
 // KAFKA-19227, KAFKA-19808: the window ends inside a batch, and the acknowledgement comes with the fetch.
