@@ -218,7 +218,8 @@ static void follow_internal(struct controller *c, struct slice topic, const char
         return;
     int32_t chosen = chosen_by_brokers(img, feature);
     bool by_factor = chosen == 0 && min_isr_goes_by_factor(img);
-    struct slice wanted = by_factor ? SLICE_NULL : text_of(c, chosen > 0 ? chosen : INTERNAL_MIN_ISR);
+    int32_t value = chosen > 0 ? chosen : INTERNAL_MIN_ISR;
+    struct slice wanted = by_factor ? SLICE_NULL : text_of(c, value);
     if (!slice_equal(now, wanted))
         config_record_add(records, CONFIG_RESOURCE_TOPIC, topic, MIN_ISR, wanted);
     if (!slice_equal(copy, by_factor ? BY_FACTOR : wanted))
