@@ -19,6 +19,7 @@
 #include "net/http_tls.h"
 #include "net/library.h"
 #include "net/world.h"
+#include "net/open_listener.h"
 
 #define LIBRARY "libmicrohttpd.so.12"
 #define HEAD_BYTES_MAX 8192             // request line and headers
@@ -47,6 +48,7 @@ struct library {
 
 struct http_server {
     struct http_server_opts opts;
+    struct open_listener open;
     struct library mhd;
     struct MHD_Daemon *daemon;
     struct http_tls *tls; // accepts instead of the library; NULL without TLS
@@ -382,6 +384,13 @@ static void accepted_cb(void *data, int fd, const struct sockaddr *peer, socklen
     (void)s->mhd.add_connection(s->daemon, fd, peer, peer_len); // closes `fd` if it fails
 }
 
+// The library asks this of the connections that accepted_cb adds, too.
+static enum MHD_Result accept_policy_cb(void *data, const struct sockaddr *peer, socklen_t peer_len)
+{
+    struct http_server *s = data;
+    return open_listener_admits(&s->open, peer) ? MHD_YES : MHD_NO;
+}
+
 static int load_library(struct library *mhd, struct errmsg *msg)
 {
 #define SYMBOL(name) {"MHD_" #name, &mhd->name},
@@ -403,6 +412,7 @@ int http_server_start(const struct http_server_opts *opts, struct http_server **
         (void)close(fds[--count]);
     struct http_server *s = mem_zalloc(sizeof *s);
     s->opts = *opts;
+    s->open = (struct open_listener){.node = opts->node, .stated = opts->open_to, .port = opts->port};
     s->mhd = mhd;
     s->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     list_init(&s->clients);
@@ -417,8 +427,8 @@ int http_server_start(const struct http_server_opts *opts, struct http_server **
         {MHD_OPTION_END, 0, NULL},
     };
     unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | (opts->tls ? MHD_USE_NO_LISTEN_SOCKET : 0);
-    s->daemon =
-        mhd.start_daemon(flags, 0, NULL, NULL, request_cb, s, MHD_OPTION_ARRAY, options, MHD_OPTION_END);
+    s->daemon = mhd.start_daemon(flags, 0, accept_policy_cb, s, request_cb, s, MHD_OPTION_ARRAY, options,
+                                 MHD_OPTION_END);
     if (s->daemon && s->wake_fd >= 0 && (s->tls || !opts->tls) &&
         pthread_create(&s->thread, NULL, serve, s) == 0) {
         *out = s;
@@ -442,5 +452,6 @@ void http_server_stop(struct http_server *s)
     s->mhd.stop_daemon(s->daemon);
     http_tls_free(s->tls);
     (void)close(s->wake_fd);
+    open_listener_fini(&s->open);
     mem_free(s);
 }

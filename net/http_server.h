@@ -19,8 +19,9 @@ struct http_server_opts {
     bool (*admit)(void *data, struct http_call *call);
     void (*handle)(void *data, struct http_call *call);
     void *data;
-    struct node_tls *tls; // NULL: plain HTTP
-    bool posts;           // takes POST requests
+    struct node_tls *tls;                // NULL: plain HTTP
+    const struct open_networks *open_to; // NULL: every address may connect
+    bool posts;                          // takes POST requests
 };
 
 // Errors: ERR_UNSUPPORTED (libmicrohttpd is not installed), ERR_EXISTS, ERR_RESOLVE, ERR_IO.

@@ -117,7 +117,8 @@ static void on_acceptable(uv_poll_t *h, int status, int events)
     struct node_loop *here = l->opts.loops[0];
     loop_touch(here);
     for (int i = 0; i < NET_ACCEPT_MAX && may_accept(l); i++) {
-        int fd = accept4(l->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        union address peer;
+        int fd = accept4(l->fd, &peer.any, &(socklen_t){sizeof peer}, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd < 0) {
             if (errno == EMFILE || errno == ENFILE)
                 refuse_one(l);
@@ -125,6 +126,10 @@ static void on_acceptable(uv_poll_t *h, int status, int events)
                 net_log_limited(l->node, &l->node->limit_accept, LOG_LEVEL_WARN, "accept failed",
                                 "port=%u reason=\"%s\"", l->port, strerror(errno));
             return;
+        }
+        if (!open_listener_admits(&l->open, &peer.any)) {
+            (void)close(fd);
+            continue;
         }
         if (is_crowded(l)) {
             (void)close(fd);
@@ -240,6 +245,7 @@ static struct node_listener *listener_start(struct node *n, const struct node_li
     l->fd = fd;
     l->sibling = sibling;
     l->port = bound_port(fd);
+    l->open = (struct open_listener){.node = n, .stated = o->open_to, .port = l->port};
     l->start.run = start_listener;
     l->stop.run = stop_listener;
     l->delay.fire = delay_over;
@@ -305,6 +311,7 @@ void node_listener_close(struct node_listener *l)
 
 void listener_free(struct node_listener *l)
 {
+    open_listener_fini(&l->open);
     mem_free(l->opts.loops);
     mem_free(l->host);
     mem_free(l);

@@ -28,6 +28,7 @@ net_lib = static_library('net', files(
     'listen.c',
     'loop.c',
     'node.c',
+    'open_listener.c',
     'pool.c',
     'known_names.c',
     'resolver.c',

@@ -23,6 +23,7 @@
 #include "net/net.h"
 #include "net/resolver.h"
 #include "net/wheel.h"
+#include "net/open_listener.h"
 
 enum net_metric {
     NET_ACCEPTED,
@@ -102,7 +103,7 @@ struct node {
     atomic_uint handovers;                        // accepted, and on their way to another loop
     int spare_fd;                                 // given up to refuse a connection when descriptors run out
     struct log_limit limit_full, limit_malformed, limit_memory, limit_accept; // one for each kind of line
-    struct log_limit limit_tls_in, limit_tls_out;                             // the same
+    struct log_limit limit_tls_in, limit_tls_out, limit_stranger;             // the same
 };
 
 struct node_loop {
@@ -249,6 +250,7 @@ struct node_conn {
 };
 
 struct node_listener {
+    struct open_listener open;     // whom it admits; used on its first loop
     struct list_node link;         // in node.listeners
     struct node *node;             // owner
     struct node_listen_opts opts;  // loops are a copy

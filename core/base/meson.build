@@ -2,6 +2,7 @@
 configure_file(input: 'version.h.in', output: 'version.h', configuration: {'VERSION': meson.project_version()})
 base_lib = static_library('base', files(
     'address.c',
+    'address_block.c',
     'arena.c',
     'arrivals.c',
     'assert.c',

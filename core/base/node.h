@@ -156,6 +156,7 @@ void node_conn_close(struct node_conn *c, bool flush);
 // Ends it for the peer at once, even if its loop is blocked. Any thread, until `closed` has returned.
 void node_conn_shut_down(struct node_conn *c);
 
+struct open_networks;
 struct node_listen_opts {
     const char *host;         // address or name to bind; "" or NULL = every address
     uint16_t port;            // 0 = any free port, see node_listener_port
@@ -171,9 +172,10 @@ struct node_listen_opts {
     // `closed`).
     int (*accept)(struct node_conn *c, void *data);
     int (*accept_magic)(struct node_conn *c,
-                        void *data); // after the magic number was read; sets ops and data anew
-    void *data;                      // for the two
-    struct node_tls *tls;            // NULL: plaintext. `accept` runs before the handshake
+                        void *data);     // after the magic number was read; sets ops and data anew
+    void *data;                          // for the two
+    struct node_tls *tls;                // NULL: plaintext. `accept` runs before the handshake
+    const struct open_networks *open_to; // NULL: every address may connect; must outlive the listener
 };
 // Any thread, before or while the loops run. Errors: ERR_EXISTS (address in use), ERR_RESOLVE, ERR_IO;
 // message says what to do.

@@ -38,6 +38,7 @@ config_lib = static_library('config', config_keys, files(
     'normalize.c',
     'pools.c',
     'resolve.c',
+    'open_listeners.c',
     'server_config.c',
     'server_listeners.c',
     'stated_directory.c',

@@ -666,6 +666,7 @@ int server_config_make(struct config_values *values, const struct config_warn *w
     rc = rc ? rc : config__make_listeners(c, msg);
     rc = rc ? rc : make_quorum(c, msg);
     rc = rc ? rc : make_authorizer(c, msg);
+    rc = rc ? rc : config__make_open_networks(c, msg);
     rc = rc ? rc : config__make_http(c, msg);
     rc = rc || !c->is_broker ? rc : mirror_config_read(&c->values, &c->mirror_credentials, msg);
     if (rc == 0) {

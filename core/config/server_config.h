@@ -3,6 +3,7 @@
 #ifndef KRAFT_CONFIG_SERVER_CONFIG_H
 #define KRAFT_CONFIG_SERVER_CONFIG_H
 
+#include "core/base/address_block.h"
 #include "core/config/endpoint.h"
 #include "core/config/values.h"
 #include "core/config/http_config.h"
@@ -88,20 +89,21 @@ struct server_config {
     uint64_t frame_memory_bytes;  // kraft.memory.frames.bytes; 0 = the node's choice
     uint32_t request_bytes_max;   // socket.request.max.bytes
     int32_t send_buffer_bytes; // socket.send.buffer.bytes; -1 = the system's choice, also where it is not set
-    int32_t receive_buffer_bytes;   // socket.receive.buffer.bytes; the same
-    int32_t listen_backlog;         // socket.listen.backlog.size
-    int64_t connection_idle_ms;     // connections.max.idle.ms
-    bool rack_aware_reads;          // replica.selector.class names the rack-aware selector
-    bool authorizer;                // authorizer.class.name is set: ACLs are enforced
-    bool allow_if_no_acl;           // allow.everyone.if.no.acl.found
-    struct slice super_users;       // super.users
-    uint64_t journal_bytes;         // kraft.log.journal.bytes
-    int64_t sync_point_ms;          // kraft.log.sync.point.interval.ms
-    uint64_t dir_backlog_bytes;     // kraft.log.dir.backlog.bytes; 0 = the node's choice
-    int64_t dir_stall_ms;           // kraft.log.dir.stall.timeout.ms
-    int32_t fetch_max_bytes;        // fetch.max.bytes
-    int32_t fetch_sessions_max;     // max.incremental.fetch.session.cache.slots
-    int32_t request_partitions_max; // max.request.partition.size.limit
+    int32_t receive_buffer_bytes;       // socket.receive.buffer.bytes; the same
+    int32_t listen_backlog;             // socket.listen.backlog.size
+    int64_t connection_idle_ms;         // connections.max.idle.ms
+    bool rack_aware_reads;              // replica.selector.class names the rack-aware selector
+    bool authorizer;                    // authorizer.class.name is set: ACLs are enforced
+    struct open_networks open_networks; // kraft.open.listener.networks
+    bool allow_if_no_acl;               // allow.everyone.if.no.acl.found
+    struct slice super_users;           // super.users
+    uint64_t journal_bytes;             // kraft.log.journal.bytes
+    int64_t sync_point_ms;              // kraft.log.sync.point.interval.ms
+    uint64_t dir_backlog_bytes;         // kraft.log.dir.backlog.bytes; 0 = the node's choice
+    int64_t dir_stall_ms;               // kraft.log.dir.stall.timeout.ms
+    int32_t fetch_max_bytes;            // fetch.max.bytes
+    int32_t fetch_sessions_max;         // max.incremental.fetch.session.cache.slots
+    int32_t request_partitions_max;     // max.request.partition.size.limit
 
     // logs
     int64_t log_retention_check_ms;       // log.retention.check.interval.ms
@@ -153,5 +155,10 @@ int32_t server_config_if_set(const struct server_config *c, const char *key);
 const struct config_endpoint *server_config_listener(const struct server_config *c, const char *name);
 // Is this listener one of controller.listener.names?
 bool server_config_is_controller_listener(const struct server_config *c, struct slice name);
+
+// For node_listen_opts.open_to: NULL if the listener has a host or logins.
+const struct open_networks *server_config_open_to(const struct server_config *c,
+                                                  const struct config_endpoint *e);
+const struct open_networks *server_config_http_open_to(const struct server_config *c);
 
 #endif

@@ -13,6 +13,7 @@ bool config__bool(const struct server_config *c, const char *name);
 bool config__given(const struct server_config *c, const char *name);
 const char *config__keep(struct server_config *c, struct slice text); // NUL-terminated copy in c->arena
 
+int config__make_open_networks(struct server_config *c, struct errmsg *msg);
 int config__make_http(struct server_config *c, struct errmsg *msg);
 // Listeners, advertised listeners, the controller's, the inter-broker one. ERR_INVALID.
 int config__make_listeners(struct server_config *c, struct errmsg *msg);

@@ -4,7 +4,7 @@
 
 #include <ctype.h>
 
-#include "core/base/address.h"
+#include "core/base/address_block.h"
 #include "core/metadata/acl_index.h"
 
 #define CODES_MAX 16
@@ -59,69 +59,19 @@ bool acl_codes_are_known(const struct image_acl *acl)
 
 // ---- hosts
 
-struct block {
-    uint8_t bytes[16];
-    size_t size; // 4 or 16
-    size_t bits; // leading bits that count
-};
-
-static bool parse_bits(struct slice digits, size_t *bits)
-{
-    if (digits.len < 1 || digits.len > 3)
-        return false;
-    *bits = 0;
-    for (size_t i = 0; i < digits.len; i++) {
-        if (!isdigit(digits.data[i]))
-            return false;
-        *bits = *bits * 10 + (size_t)(digits.data[i] - '0');
-    }
-    return true;
-}
-
-// A dual-stack listener may report an IPv4 client as ::ffff:a.b.c.d.
-static void unmap(struct block *b)
-{
-    static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
-    if (b->bits < 8 * sizeof mapped || memcmp(b->bytes, mapped, sizeof mapped) != 0)
-        return;
-    b->size -= sizeof mapped;
-    b->bits -= 8 * sizeof mapped;
-    memcpy(b->bytes, b->bytes + sizeof mapped, b->size);
-}
-
-static bool parse_block(struct slice text, struct block *out)
-{
-    const uint8_t *slash = text.len > 0 ? memchr(text.data, '/', text.len) : NULL;
-    size_t end = slash ? (size_t)(slash - text.data) : text.len;
-    out->size = address_parse(slice_of(text.data, end), out->bytes);
-    out->bits = 8 * out->size;
-    if (slash && !parse_bits(slice_of(slash + 1, text.len - end - 1), &out->bits))
-        return false;
-    if (out->size == 0 || out->bits > 8 * out->size)
-        return false;
-    unmap(out);
-    return true;
-}
-
 bool acl_host_is_address_or_block(struct slice host)
 {
-    struct block block;
-    return parse_block(host, &block);
+    struct address_block block;
+    return address_block_parse(host, &block);
 }
 
 bool acl_host_matches(struct slice host, struct slice client)
 {
     if (slice_equal(host, SLICE_LIT("*")) || slice_equal(host, client))
         return true;
-    struct block block;
-    struct block address;
-    if (!parse_block(host, &block) || !parse_block(client, &address) || block.size != address.size ||
-        block.bits > address.bits)
-        return false;
-    size_t whole = block.bits / 8;
-    size_t rest = block.bits % 8;
-    return memcmp(block.bytes, address.bytes, whole) == 0 &&
-           (rest == 0 || (block.bytes[whole] ^ address.bytes[whole]) >> (8 - rest) == 0);
+    struct address_block block, address;
+    return address_block_parse(host, &block) && address_block_parse(client, &address) &&
+           address_block_contains(&block, &address);
 }
 
 // ---- filters

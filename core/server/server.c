@@ -189,6 +189,7 @@ static int open_listener(struct server *s, struct server_listener *l, struct err
         .port = l->config->port,
         .backlog = s->config->listen_backlog,
         .tls = tls_of(s, l->request.name),
+        .open_to = server_config_open_to(s->config, l->config),
         .loops = controller ? &s->controller_loop : s->data_loops,
         .loops_count = controller ? 1 : s->data_loops_count,
         .limits = {.frame_bytes_max = frame_limit(s, controller),

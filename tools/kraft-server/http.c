@@ -110,6 +110,7 @@ int http_start(struct http *h, struct node *node, const struct server_config *co
                                             .handle = monitor_handle,
                                             .data = h->monitor,
                                             .tls = c->tls ? tls->find(tls, HTTP_LISTENER_NAME) : NULL,
+                                            .open_to = server_config_http_open_to(config),
                                             .posts = c->actions};
     err = http_server_start(&server, &h->server, msg);
     if (err != 0)
