@@ -296,6 +296,8 @@ struct image_scram {
     int8_t mechanism;                          // 1 SCRAM-SHA-256, 2 SCRAM-SHA-512
     int32_t iterations;                        // PBKDF2 iterations
     struct slice salt, stored_key, server_key; // RFC 5802
+    log_offset
+        absent_until; // the last offset at which it is known not to have existed; a new password keeps it
 };
 struct image_quota_part {
     struct slice type; // "user", "client-id" or "ip"

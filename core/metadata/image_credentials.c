@@ -120,6 +120,8 @@ void scram__add(struct image *img, const struct kp_user_scram_credential_record 
     o->s.salt = put_slice(&at, r->salt);
     o->s.stored_key = put_slice(&at, r->stored_key);
     o->s.server_key = put_slice(&at, r->server_key);
+    const struct image_scram *old = image_scram(img, r->mechanism, r->name);
+    o->s.absent_until = old ? old->absent_until : img->offset;
     o->key = (struct scram_key){o->s.user, r->mechanism};
     pmap_put(&img->scram, o);
 }

@@ -598,7 +598,7 @@ void server_free(struct server *s)
     image_unref(s->mail);
     image_unref(s->newest);
     liveness_check_client_free(s->liveness_check);
-    image_unref(s->peer_acls);
+    server_forget_peers(s);
     mutex_fini(&s->mail_lock);
     suspects_fini(&s->suspects);
     server_sasl_free(s);

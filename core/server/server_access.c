@@ -8,6 +8,9 @@
 #include "core/server/api/security/access.h"
 #include "core/server/partition/image_configs.h"
 #include "core/server/server_priv.h"
+#include "core/base/mem.h"
+#include "core/controller/security/node_logins.h"
+#include "core/security/sasl_config.h"
 
 void server_guard_listener(struct server *s, struct request_listener *listener)
 {
@@ -45,12 +48,43 @@ void server_init_authorizer(struct server *s)
                  "key=delegation.token.secret.key");
 }
 
-bool server_admits_peer(struct server *s, const struct request_context *peer)
+static bool has_credential(const struct image *image, struct slice user)
 {
-    if (!peer || !atomic_load(&s->controller_accepts))
-        return false;
-    if (!s->config->authorizer)
-        return true;
+    return image_scram(image, SCRAM_SHA_256, user) || image_scram(image, SCRAM_SHA_512, user);
+}
+
+// A connection of the quorum has left its login behind, which would have closed it with the user's deletion.
+static void note_peer_user(struct server *s, const struct request_context *peer)
+{
+    const struct image *image = controller_node_image(s->controller);
+    if (!sasl_is_required((enum security_protocol)peer->security_protocol) || !image ||
+        !has_credential(image, peer->principal_name))
+        return;
+    for (uint32_t i = 0; i < s->peer_users_count; i++)
+        if (slice_equal_str(peer->principal_name, s->peer_users[i]))
+            return;
+    s->peer_users = mem_realloc(s->peer_users, (s->peer_users_count + 1) * sizeof *s->peer_users);
+    s->peer_users[s->peer_users_count++] = slice_dup_str(peer->principal_name);
+}
+
+// Forgets the peers' users that were deleted, except those of the nodes (see is_of_node in login.c).
+static bool drop_deleted_peer_users(struct server *s, const struct image *image)
+{
+    uint32_t before = s->peer_users_count;
+    for (uint32_t i = before; i-- > 0;) {
+        const struct request_context peer = {.principal_name = slice_str(s->peer_users[i]),
+                                             .security_protocol = SECURITY_SASL_PLAINTEXT};
+        if (has_credential(image, peer.principal_name) ||
+            node_standing_of(image, NULL, TO_CONTROLLERS, &peer) == STANDING_NODE)
+            continue;
+        mem_free(s->peer_users[i]);
+        s->peer_users[i] = s->peer_users[--s->peer_users_count];
+    }
+    return s->peer_users_count < before;
+}
+
+static bool authorize_peer(struct server *s, const struct request_context *peer)
+{
     struct request_context ctx = *peer;
     ctx.api_name = "Raft";
     access_attach_on_controller(&s->authorizer, s->controller, controller_node_acls(s->controller), &ctx);
@@ -61,15 +95,37 @@ bool server_admits_peer(struct server *s, const struct request_context *peer)
     return true;
 }
 
-void server_recheck_peers(struct server *s, const struct image *image)
+bool server_admits_peer(struct server *s, const struct request_context *peer)
+{
+    if (!peer || !atomic_load(&s->controller_accepts) || (s->config->authorizer && !authorize_peer(s, peer)))
+        return false;
+    note_peer_user(s, peer);
+    return true;
+}
+
+static bool peer_acls_have_changed(struct server *s, const struct image *image)
 {
     if (!s->peer_acls)
-        return;
-    bool unchanged = acl_index_unchanged(s->peer_acls, image_visible(image));
+        return false;
+    bool unchanged = acl_index_unchanged(s->peer_acls, image);
     image_unref(s->peer_acls);
-    s->peer_acls = unchanged ? image_ref(image_visible(image)) : NULL;
-    if (!unchanged)
+    s->peer_acls = unchanged ? image_ref(image) : NULL;
+    return !unchanged;
+}
+
+void server_recheck_peers(struct server *s, const struct image *image)
+{
+    bool has_lost_user = drop_deleted_peer_users(s, image_visible(image));
+    if (peer_acls_have_changed(s, image_visible(image)) || has_lost_user)
         quorum_close_accepted(controller_node_quorum(s->controller));
+}
+
+void server_forget_peers(struct server *s)
+{
+    image_unref(s->peer_acls);
+    for (uint32_t i = 0; i < s->peer_users_count; i++)
+        mem_free(s->peer_users[i]);
+    mem_free(s->peer_users);
 }
 
 // ---- quotas ---------------------------------------------------------------------------------------------

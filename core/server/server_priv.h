@@ -169,6 +169,8 @@ struct server {
     // access control
     struct authorizer authorizer; // in use if config->authorizer
     struct image *peer_acls; // controller loop: the ACLs that admitted a quorum peer who is no super user
+    char **peer_users;       // controller loop: the SCRAM users as which quorum peers have logged in
+    uint32_t peer_users_count;
     struct scram_login own_logins[NODE_LISTENER_KINDS]; // constant after server_sasl_start
     struct login_reports *login_reports; // on the broker loop if there is one, else on the controller loop
 
@@ -185,8 +187,9 @@ void server_init_authorizer(struct server *s);
 void server_guard_listener(struct server *s, struct request_listener *listener);
 // Whether a connection may carry Raft messages. `peer` is NULL if it has not logged in.
 bool server_admits_peer(struct server *s, const struct request_context *peer);
-// Makes peers connect again if the ACLs that admitted them have changed.
+// Makes peers connect again if the ACLs that admitted them have changed, or one's user is gone.
 void server_recheck_peers(struct server *s, const struct image *image);
+void server_forget_peers(struct server *s); // after the loops have ended
 // Call before the listener is opened. It starts with the limits in the node's file.
 void server_quotas_add_listener(struct server *s, struct server_listener *l);
 uint32_t server_quotas_accept_delay(void *listener, unsigned pending); // for node_listen_opts

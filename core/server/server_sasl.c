@@ -189,6 +189,7 @@ static int make_listener(struct server *s, const char *name, struct login_listen
     if (s->node && !s->sasl->pool)
         s->sasl->pool = pool_create(s->node, POOL_LOGIN);
     l->pool = s->sasl->pool;
+    l->between_brokers = s->config->is_broker && strcmp(name, s->config->inter_broker_listener) == 0;
     l->failure_delay_ms = (uint32_t)sasl_config_number(&c, "connection.failed.authentication.delay.ms", 0);
     l->timeout_ms = (uint32_t)sasl_config_number(&c, "kraft.sasl.login.timeout.ms", 0);
     l->login_frame_bytes = (uint32_t)sasl_config_number(&c, "sasl.server.max.receive.size", 0);

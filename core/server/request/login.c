@@ -17,17 +17,18 @@
 #include "core/security/audit.h"
 #include "core/security/delegation_token.h"
 #include "core/server/request/request_conn.h"
+#include "core/controller/security/node_logins.h"
 
 #define SMALL_FRAME_BYTES 16384 // before a login; only bearer tokens and Kerberos tickets can be larger
 #define GREETINGS_MAX 8         // ApiVersions attempts, whose responses a client might never read
 #define RENEWAL_GAP_US 1000000  // least time between two re-authentications
 #define SESSION_MS_MAX                                                                                       \
-    (INT64_C(1) << 42)        // over a century; keeps sums of nanoseconds in clients from overflowing
-#define REFUSED_TOPICS_MAX 64 // listed in the refusal of a Metadata request
-#define FAILURE_LINES_MAX 20  // in REFUSED_LOG_PERIOD_US
-#define JOBS_MAX 4096         // of a listener; they outlive their connections
-#define TOKEN_CHECK_MS 1000   // how long a connection may outlive its delegation token
-#define GSS_TOKEN_TAG 0x60    // the first byte of a ticket (RFC 2743, section 3.1), and of no API key
+    (INT64_C(1) << 42)           // over a century; keeps sums of nanoseconds in clients from overflowing
+#define REFUSED_TOPICS_MAX 64    // listed in the refusal of a Metadata request
+#define FAILURE_LINES_MAX 20     // in REFUSED_LOG_PERIOD_US
+#define JOBS_MAX 4096            // of a listener; they outlive their connections
+#define CREDENTIAL_CHECK_MS 1000 // how long a connection may outlive its SCRAM credential or delegation token
+#define GSS_TOKEN_TAG 0x60       // the first byte of a ticket (RFC 2743, section 3.1), and of no API key
 
 enum login_state { LOGIN_NEW, LOGIN_GREETED, LOGIN_EXCHANGE, LOGIN_SESSION, LOGIN_FAILED };
 
@@ -41,10 +42,12 @@ struct login {
     uint8_t greetings;               // ApiVersions requests so far
     char *user;                      // NULL before the first success
     char *token;                     // id of the delegation token behind the session; may be NULL
+    log_offset began_at;             // of the metadata with which the last exchange began
+    uint64_t key_start;              // the first bytes of the SCRAM credential's stored key
     mono_us session_end;             // 0: never
     mono_us next_renewal;            // no re-authentication before this time
     struct time_limit limit;         // of the first login
-    struct node_timer timer;         // the first login's deadline, the failure delay or the token's check
+    struct node_timer timer; // the first login's deadline, the failure delay or the credential's check
 };
 
 static struct node_loop *loop_of(const struct login *l)
@@ -110,14 +113,31 @@ static const struct image *image_of(const struct login *l)
     return credentials(l->listener, request_image(&view));
 }
 
+// An operator who fears a leak deletes the user and creates it again at once, so both may lie between two
+// checks. A credential that a restore has brought back unchanged is still the same one.
+static bool credential_is_gone(const struct login *l, const struct image *image)
+{
+    if (!l->user || l->token || !image || !sasl_is_scram(l->mechanism))
+        return false;
+    const struct image_scram *now = image_scram(image, (int8_t)l->mechanism, slice_str(l->user));
+    return !now ||
+           (now->absent_until > l->began_at && (now->stored_key.len < sizeof l->key_start ||
+                                                bytes_load_be64(now->stored_key.data) != l->key_start));
+}
+
 bool login_user_is_gone(const struct request *rq)
 {
     const struct login *l = login_of(rq);
-    const struct image *image = request_image(rq);
-    if (!l || !l->user || l->token || !image || !sasl_is_scram(l->mechanism))
-        return false;
-    return !image_scram(image, SCRAM_SHA_256, slice_str(l->user)) &&
-           !image_scram(image, SCRAM_SHA_512, slice_str(l->user));
+    return l && credential_is_gone(l, request_image(rq));
+}
+
+// If the nodes' own user is deleted by force, only their open connections can carry the repair.
+static bool is_of_node(const struct login *l, const struct image *image)
+{
+    const struct request_conn *c = l->conn;
+    return (c->listener->controller || l->listener->between_brokers) &&
+           node_standing_of(image, NULL, c->listener->controller ? TO_CONTROLLERS : TO_BROKERS, &c->ctx) ==
+               STANDING_NODE;
 }
 
 static bool has_valid_token(const struct login *l)
@@ -127,16 +147,27 @@ static bool has_valid_token(const struct login *l)
     return token && node_wall(node_loop_node(loop_of(l))) < token_end(token);
 }
 
+// Why a connection that has not failed must end now; NULL if it may go on.
+static const char *reason_to_end(const struct login *l)
+{
+    if (!l->user)
+        return "no login within kraft.sasl.login.timeout.ms";
+    if (l->token)
+        return has_valid_token(l) ? NULL : "the delegation token has ended";
+    const struct image *image = image_of(l);
+    return credential_is_gone(l, image) && !is_of_node(l, image) ? "the user's credential was deleted" : NULL;
+}
+
 static void timer_cb(struct node_timer *t)
 {
     struct login *l = LIST_ENTRY(t, struct login, timer);
-    if (l->state != LOGIN_FAILED && l->token && has_valid_token(l)) {
-        node_timer_start(loop_of(l), t, TOKEN_CHECK_MS);
+    const char *reason = l->state == LOGIN_FAILED ? NULL : reason_to_end(l);
+    if (l->state != LOGIN_FAILED && !reason) {
+        node_timer_start(loop_of(l), t, CREDENTIAL_CHECK_MS);
         return;
     }
-    if (l->state != LOGIN_FAILED)
-        (void)report(l, l->token ? "the delegation token has ended"
-                                 : "no login within kraft.sasl.login.timeout.ms");
+    if (reason)
+        (void)report(l, reason);
     else if (l->conn->out.len > 0 && !l->conn->broken)
         node_conn_send(l->conn->conn, &l->conn->out);
     node_conn_close(l->conn->conn, true);
@@ -360,8 +391,9 @@ static int64_t begin_session(struct login *l, time_ms wall)
     l->token = l->exchange->scram.token ? slice_dup_str(l->exchange->scram.user) : NULL;
     c->ctx.token_authenticated = l->token != NULL;
     node_timer_stop(loop_of(l), &l->timer);
-    if (l->token)
-        node_timer_start(loop_of(l), &l->timer, TOKEN_CHECK_MS);
+    l->key_start = bytes_load_be64(l->exchange->scram.keys.stored_key);
+    if (sasl_is_scram(l->mechanism))
+        node_timer_start(loop_of(l), &l->timer, CREDENTIAL_CHECK_MS);
     if (first || l->token) // a connection of the quorum would outlive its token
         node_conn_allow_magic(c->conn, c->listener->controller && !l->token);
     log_debug(c->loop->log, "sasl", "authenticated", "listener=%s client=%s mechanism=%s user=%s",
@@ -445,6 +477,8 @@ static void take_message(struct login *l, struct request *rq, struct slice messa
     const struct image *image = image_of(l);
     time_ms wall = node_wall(node_loop_node(loop_of(l)));
     bool reported = l->exchange->refusal != NULL;
+    if (image && !l->exchange->challenged)
+        l->began_at = image_offset(image);
     enum sasl_step step = sasl_server_step(l->exchange, message, image, wall);
     if (step == SASL_BLOCKS && atomic_load(&l->listener->jobs) >= JOBS_MAX) {
         l->exchange->refusal = "too many logins are waiting";

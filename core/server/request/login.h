@@ -8,7 +8,8 @@
 //
 // Only in SESSION does a request reach a handler other than those of ApiVersions and SASL. The principal is
 // set once and never changes. Everything runs on the connection's loop, except a step that would block it.
-// A connection that logged in with a delegation token is closed soon after the token has ended.
+// A connection that logged in with SCRAM is closed soon after its credential was deleted, or its delegation
+// token has ended. A new password closes none.
 #ifndef KRAFT_SERVER_LOGIN_H
 #define KRAFT_SERVER_LOGIN_H
 
@@ -22,6 +23,7 @@ struct login_listener {
     uint32_t timeout_ms;        // kraft.sasl.login.timeout.ms
     uint32_t login_frame_bytes; // sasl.server.max.receive.size
     uint32_t frame_bytes;       // the limit after a login
+    bool between_brokers;       // it is the inter-broker listener
     struct image *stored;       // a starting controller's credentials (quorum_stored_credentials); else NULL
     struct node_pool *pool;     // for steps that block
     atomic_uint jobs;           // of this listener on that pool
@@ -42,7 +44,7 @@ bool login_refuse_interruption(struct request *rq);
 
 // For the handlers, on any listener.
 void login_note_versions(struct request *rq); // ApiVersions has succeeded
-// Whether the connection logged in with the SCRAM password of a user that has been deleted since.
+// Whether the connection logged in with a SCRAM credential that has been deleted since.
 bool login_user_is_gone(const struct request *rq);
 void login_handshake(struct request *rq);
 void login_authenticate(struct request *rq);

@@ -96,7 +96,7 @@ def test_rights_are_checked_for_each_request_and_address(site):
     until('the denial in the log', lambda: 'User:bob is Denied operation = READ from host = 127.0.0.2' in site.node.log_tail(1000))
 
 
-def test_a_new_password_ends_the_session(site):
+def test_a_new_password_or_a_deletion_ends_the_session(site):
     def set_password(password):
         kraft.admin(site.node.address, 'users', 'set', '--user', 'carol', '--mechanism', 'SCRAM-SHA-512', input=password)
     set_password('first')
@@ -104,6 +104,9 @@ def test_a_new_password_ends_the_session(site):
     carol = logged_in(site.node, 'carol', 'first')
     assert refusals(carol) == {'denied'}
     set_password('second')
+    until('the end of the session', lambda: refusals(carol) == {'login_required'})
+    carol = logged_in(site.node, 'carol', 'second')
+    kraft.admin(site.node.address, 'users', 'delete', 'carol')
     until('the end of the session', lambda: refusals(carol) == {'login_required'})
 
 
