@@ -13,6 +13,7 @@
 #include "core/controller/moves/drain.h"
 #include "core/controller/former_dirs.h"
 #include "core/controller/moves/intent.h"
+#include "core/controller/security/node_authorizers.h"
 #include "core/controller/security/node_logins.h"
 #include "core/controller/predecessor.h"
 #include "core/controller/tier/tier_store.h"
@@ -29,17 +30,25 @@
 
 #define SIGN_OF_LIFE_US 1000000 // for a running broker to find a new controller, or a dead one's last request
 
-// Copies the features of a registration request into its record and marks a stock node (release.h). A macro
-// because the four generated structs are distinct types with the same fields. The record gets room for one
-// more.
+// Gives the features of a registration request the image's form, with room for one more. Macros, because the
+// four generated structs are distinct types with the same fields.
+#define READ_FEATURES(c, ranges, request)                                                                    \
+    do {                                                                                                     \
+        (ranges) = arena_alloc(                                                                              \
+            (c)->arena, ((size_t)((request)->features_count > 0 ? (request)->features_count : 0) + 1) *      \
+                            sizeof *(ranges));                                                               \
+        for (int32_t f = 0; f < (request)->features_count; f++)                                              \
+            (ranges)[f] = (struct image_feature_range){(request)->features[f].name,                          \
+                                                       (request)->features[f].min_supported_version,         \
+                                                       (request)->features[f].max_supported_version};        \
+    } while (0)
+
+// Copies them into the record and marks a stock node (release.h). The record gets room for one more.
 #define COPY_FEATURES(c, record, request)                                                                    \
     do {                                                                                                     \
         int32_t count = (request)->features_count > 0 ? (request)->features_count : 0;                       \
-        struct image_feature_range *ranges = arena_alloc((c)->arena, ((size_t)count + 1) * sizeof *ranges);  \
-        for (int32_t f = 0; f < count; f++)                                                                  \
-            ranges[f] = (struct image_feature_range){(request)->features[f].name,                            \
-                                                     (request)->features[f].min_supported_version,           \
-                                                     (request)->features[f].max_supported_version};          \
+        struct image_feature_range *ranges;                                                                  \
+        READ_FEATURES(c, ranges, request);                                                                   \
         if (release_needs_stock_mark(ranges, count, (c)->client_id))                                         \
             ranges[count++] = (struct image_feature_range){SLICE_LIT(FEATURE_RELEASE), 0, RELEASE_STOCK};    \
         (record)->features = arena_zalloc((c)->arena, ((size_t)count + 1) * sizeof *(record)->features);     \
@@ -257,6 +266,13 @@ static struct refusal check_duplicate(struct controller *c, const struct kp_brok
         out);
 }
 
+static struct refusal check_authorizer(struct controller *c, node_id id,
+                                       const struct image_feature_range *features, int32_t count)
+{
+    const char *why = node_authorizer_refusal(c, id, features, count);
+    return why ? (struct refusal){KE_SECURITY_DISABLED, slice_str(why)} : NO_REFUSAL;
+}
+
 static struct refusal check_registration(struct controller *c,
                                          const struct kp_broker_registration_request *in,
                                          const struct image_broker *old,
@@ -272,7 +288,11 @@ static struct refusal check_registration(struct controller *c,
     if (in->is_migrating_zk_broker)
         return controller__refuse(c, KE_BROKER_ID_NOT_REGISTERED,
                                   "Brokers cannot be migrated from ZooKeeper.");
+    struct image_feature_range *features;
+    READ_FEATURES(c, features, in);
     struct refusal no = check_duplicate(c, in, old, out);
+    if (no.code == KE_NONE && !(old && uuid_equal(old->incarnation, in->incarnation_id)))
+        no = check_authorizer(c, in->broker_id, features, in->features_count);
     if (no.code == KE_NONE)
         no = check_features(c, in);
     if (no.code == KE_NONE)
@@ -329,10 +349,8 @@ static void registration_record(struct controller *c, const struct kp_broker_reg
 static void register_defaults(struct controller *c, const struct kp_broker_registration_request *in,
                               const struct image_broker *old, struct record_list *records)
 {
-    struct image_feature_range *features =
-        arena_zalloc(c->arena, (size_t)in->features_count * sizeof *features);
-    for (int32_t i = 0; i < in->features_count; i++)
-        features[i].name = in->features[i].name;
+    struct image_feature_range *features;
+    READ_FEATURES(c, features, in);
     const struct image_broker arriving = {
         .id = in->broker_id, .features = features, .features_count = in->features_count};
     controller_defaults_register(
@@ -431,6 +449,9 @@ void controller_register_controller(struct controller *c, const struct kp_contro
                                     struct record_list *records)
 {
     kp_controller_registration_response_init(out);
+    const struct image_controller *old = image_controller(c->image, in->controller_id);
+    struct image_feature_range *features;
+    READ_FEATURES(c, features, in);
     struct refusal no = NO_REFUSAL;
     if (in->controller_id < 0 || uuid_is_zero(in->incarnation_id))
         no = controller__refuse(c, KE_INVALID_REQUEST,
@@ -439,6 +460,8 @@ void controller_register_controller(struct controller *c, const struct kp_contro
         no = controller__refuse(c, KE_UNSUPPORTED_VERSION,
                                 "metadata.version %s does not support controller registration.",
                                 controller__mv(c)->name);
+    else if (!old || !uuid_equal(old->incarnation, in->incarnation_id))
+        no = check_authorizer(c, in->controller_id, features, in->features_count);
     out->error_code = (int16_t)no.code;
     out->error_message = no.code == KE_NONE ? SLICE_LIT("") : no.text;
     if (no.code != KE_NONE)

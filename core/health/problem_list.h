@@ -182,6 +182,11 @@ PROBLEM(NODE_RIGHT_LOST, "node_right_lost", CRITICAL, "brokers",
     "use kraft-admin acls add or remove to allow the node's principal cluster-action on the cluster. For "
     "that command, give a controller's listener as the bootstrap server. Alternatively, put the node's "
     "principal in super.users on every node")
+PROBLEM(AUTHORIZER_MISSING, "authorizer_missing", CRITICAL, "brokers",
+    "node {node} allows everybody everything, although other nodes enforce ACLs",
+    "{count} nodes allow everybody everything, although other nodes enforce ACLs",
+    "give the node's file the same authorizer.class.name and super.users as the other nodes have, and restart "
+    "the node")
 PROBLEM(VOTER_NOT_SUPER_USER, "voter_not_super_user", CRITICAL, "quorum",
     "voter {node} is no super user, so the quorum cannot form after a full restart",
     "{count} voters are no super users, so the quorum cannot form after a full restart",
@@ -220,7 +225,8 @@ PROBLEM(TOO_FEW_VOTERS, "too_few_voters", FAILING, "quorum",
 PROBLEM(BROKEN_LINK, "broken_link", FAILING, "brokers",
     "node {node} cannot connect to {detail}", "{count} links between nodes are broken",
     "open the port of the listener that health names in the firewall, or correct the address that the "
-    "unreachable node advertises. If a host name does not resolve, the log of the connecting node says so")
+    "unreachable node advertises. If a host name does not resolve, the log of the connecting node says so. "
+    "Nodes with public addresses need logins, or each other's addresses in kraft.open.listener.networks")
 PROBLEM(UNDER_REPLICATED, "under_replicated_partitions", FAILING, "partitions",
     "1 partition is under-replicated", "{count} partitions are under-replicated",
     "restart no other broker. 'kraft-admin partitions explain {topic} {partition}' says what each replica "

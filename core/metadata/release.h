@@ -24,6 +24,8 @@
 #define FEATURE_FACTOR "kraft.default.replication.factor"
 #define FEATURE_TRANSACTIONS_MIN_ISR "kraft.transaction.state.log.min.isr"
 #define FEATURE_SHARES_MIN_ISR "kraft.share.coordinator.state.topic.min.isr"
+#define FEATURE_AUTHORIZER                                                                                   \
+    "kraft.authorizer"                     // its maximum is an enum node_authorizer, if the file has the key
 #define FEATURE_SEPARATE "kraft.separate:" // a controller that is no broker; its broker.rack, if any, follows
 #define FEATURE_KERNEL                                                                                       \
     "kraft.kernel:" // a hash of the boot id follows, which containers share with their host

@@ -24,6 +24,7 @@
 #include "core/server/controller_client/metadata_history.h"
 #include "core/server/server_priv.h"
 #include "raft/quorum_tail.h"
+#include "core/controller/security/node_authorizers.h"
 
 #define WAITING_MS 1000 // an ordinary start takes less
 
@@ -126,7 +127,12 @@ static void encode(struct node_job *job)
     const struct server *s = call->owner->server;
     if (call->error != KE_NONE)
         return;
-    if (call->in.with_records && !call->may_see_secrets && has_secrets(call->copy.image))
+    // Only a controller would refuse this node, and none need be running.
+    if (call->in.with_records && node_authorizer_of_file(&s->config->values) == AUTHORIZER_UNSET &&
+        node_authorizer_was_on(call->copy.image, s->config->id))
+        call->error = err_set(&call->why, KE_CLUSTER_AUTHORIZATION_FAILED,
+                              "the node has enforced ACLs, but its file now lacks authorizer.class.name");
+    else if (call->in.with_records && !call->may_see_secrets && has_secrets(call->copy.image))
         call->error =
             err_set(&call->why, KE_CLUSTER_AUTHORIZATION_FAILED,
                     s->config->authorizer

@@ -13,6 +13,7 @@
 #include "core/base/mem.h"
 #include "core/base/path.h"
 #include "core/config/pools.h"
+#include "core/metadata/node_features.h"
 #include "tools/cli/load_config.h"
 #include "tools/kraft-server/permissions.h"
 #include "tools/kraft-server/start_checks.h"
@@ -139,6 +140,9 @@ static int check_start(struct next_start *n, struct errmsg *msg)
                                        &(struct config_warn){ignore_warning, NULL}, &n->saved, msg)
                          : 0;
     const struct server_config *c = n->saved ? n->saved : n->running;
+    if (err == 0 && n->running->authorizer && node_authorizer_of_file(&c->values) == AUTHORIZER_UNSET)
+        err = err_set(msg, ERR_INVALID,
+                      "authorizer.class.name is gone: write it again, or with no value to turn ACLs off");
     if (err == 0)
         err = start_check_secrets(c, NULL, msg);
     if (err != 0 && strncmp(msg->text, o->properties, strlen(o->properties)) != 0)

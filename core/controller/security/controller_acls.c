@@ -6,6 +6,7 @@
 #include "core/controller/mirror/controller_drills.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/security/lockout.h"
+#include "core/controller/security/node_authorizers.h"
 #include "core/metadata/acl_index.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/security/authorize.h"
@@ -46,6 +47,20 @@ static bool guards_secrets(const struct controller *c, const struct metadata_rec
                &(struct image_acl){.resource_type = r->resource_type, .operation = r->operation});
 }
 
+// The first ACL would tell the operator that a topic is closed, while that node goes on serving it to all.
+static struct refusal check_all_nodes_enforce(struct controller *c, struct record_list *records)
+{
+    bool adds = records->count > 0 && records->items[0].type == METADATA_ACCESS_CONTROL_ENTRY;
+    node_id open = adds ? node_authorizer_next_unset(c, -1) : -1;
+    if (open < 0)
+        return NO_REFUSAL;
+    record_list_cut(records, 0);
+    return controller__refuse(c, KE_POLICY_VIOLATION,
+                              "Node %d would ignore this ACL, because its file lacks authorizer.class.name. "
+                              "Add that key, and restart the node.",
+                              open);
+}
+
 // Judges the records of a request. A refusal takes all of them back.
 static struct refusal check_changes(struct controller *c, bool forced, struct record_list *records)
 {
@@ -59,7 +74,9 @@ static struct refusal check_changes(struct controller *c, bool forced, struct re
             authorize_explicit_advice("Changing who may administer the cluster, its users or their tokens",
                                       ACL_ALTER, c->arena)};
     }
-    struct refusal no = forced ? NO_REFUSAL : lockout__change_acls(c, records);
+    struct refusal no = forced ? NO_REFUSAL : check_all_nodes_enforce(c, records);
+    if (!forced && no.code == KE_NONE)
+        no = lockout__change_acls(c, records);
     return no.code != KE_NONE ? no : drills__note_changes(c, 0, records);
 }
 

@@ -150,6 +150,8 @@ static void registration_refused(struct broker_lifecycle *lc, int16_t error, str
     struct errmsg why = {""};
     if (reason.len > 0)
         (void)err_set(&why, 0, SLICE_FMT, SLICE_ARG(reason));
+    if (error == KE_SECURITY_DISABLED)
+        node_stop(lc->opts.node, "%s", why.text);
     if (error == KE_INCONSISTENT_CLUSTER_ID)
         node_stop(
             lc->opts.node,

@@ -75,6 +75,8 @@ static enum channel_verdict answer(struct channel_request *cr, int err, const vo
     r->in_flight = false;
     if (err == ERR_CANCELED || error == KE_NONE)
         return CHANNEL_DONE;
+    if (a && error == KE_SECURITY_DISABLED)
+        node_stop(r->opts.node, SLICE_FMT, SLICE_ARG(a->error_message));
     if (log_limit_allow(&r->refused_limit, node_now(r->opts.loop), REFUSED_LOG_PERIOD_US, 1, NULL))
         log_warn(r->opts.log, "controller", "registration was refused, trying again",
                  "controller=%d error=%s", r->opts.id, kafka_error_name(error));

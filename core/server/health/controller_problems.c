@@ -6,6 +6,7 @@
 #include "core/base/mem.h"
 #include "core/controller/moves/move_stalls.h"
 #include "core/controller/security/lockout.h"
+#include "core/controller/security/node_authorizers.h"
 #include "core/health/image_problems.h"
 #include "core/health/report_problems.h"
 #include "core/health/survival.h"
@@ -236,6 +237,8 @@ static void examine_metadata(struct problems *list, struct cluster_state state)
         list->survival = survival_of(image_visible(state.image), state.voters, state.full,
                                      state.opts->min_insync_replicas, list->arena);
     examine_logins(list, &c);
+    for (node_id id = -1; (id = node_authorizer_next_unset(&c, id)) >= 0 && node_authorizers_restrict(&c);)
+        problems_add(list, PROBLEM_AUTHORIZER_MISSING, OF_NODE(id), NULL);
     if (state.serving && lockout_nobody_can_grant(&c))
         problems_add(list, PROBLEM_NO_ADMINISTRATOR, OF_CLUSTER, NULL);
     image_unref(state.image);

@@ -51,6 +51,15 @@ def open_cluster_without_a_super_user(cluster, operator):
     node_logins.restart(node, AUTHORIZER)
 
 
+@case('authorizer_missing', slow=False)
+def broker_that_the_roll_has_left_out(cluster, operator):
+    brokers = replicated.start(cluster, brokers=1, controllers=1)
+    node_logins.restart(brokers.controllers[0], AUTHORIZER)
+    assert operator.sees(brokers[11]).startswith('node 11 allows everybody everything')
+    operator.follows()
+    node_logins.restart(brokers[11], AUTHORIZER)
+
+
 @case('voter_not_super_user')
 def voter_that_only_an_acl_admits(cluster, operator):
     brokers = node_logins.start(cluster, OPEN, controllers=3, combined=True)
