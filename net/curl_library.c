@@ -4,6 +4,8 @@
 
 #include <pthread.h>
 
+#define NO_AUTHORITIES "/dev/null" // as a directory: no account can put a certificate below it
+
 struct curl_library curl;
 
 static struct {
@@ -42,4 +44,19 @@ int curl_library_load(struct errmsg *msg)
 {
     (void)pthread_once(&loading.once, load);
     return loading.err == 0 ? 0 : err_set(msg, loading.err, "%s", loading.why.text);
+}
+
+// libcurl trusts a file and a directory, and may be built with a default for each. Some releases take NULL
+// for "use the default", and would then accept any public certificate beside the private ones. So the
+// directory is always named. The default file does no harm, since `pem` takes its place.
+//
+// With a directory, libcurl also caches no authorities, so one that has left `file` is not trusted for
+// another day.
+CURLcode curl_library_trust_only(CURL *easy, const char *file, struct slice pem)
+{
+    struct curl_blob blob = {(void *)(uintptr_t)pem.data, pem.len, CURL_BLOB_COPY};
+    CURLcode result = curl.easy_setopt(easy, CURLOPT_CAPATH, NO_AUTHORITIES);
+    if (result == CURLE_OK || result == CURLE_NOT_BUILT_IN) // that TLS library reads no directory
+        result = curl.easy_setopt(easy, CURLOPT_CAINFO, file);
+    return result == CURLE_OK && pem.len > 0 ? curl.easy_setopt(easy, CURLOPT_CAINFO_BLOB, &blob) : result;
 }

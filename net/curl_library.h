@@ -6,6 +6,7 @@
 #define CURL_DISABLE_DEPRECATION // the successor of CURLOPT_REDIR_PROTOCOLS needs libcurl 7.85
 #include <curl/curl.h>
 
+#include "core/base/slice.h"
 #include "net/library.h"
 
 struct curl_library {
@@ -32,5 +33,9 @@ struct curl_library {
 extern struct curl_library curl; // usable once curl_library_load has succeeded
 
 int curl_library_load(struct errmsg *msg); // any thread, any number of times. ERR_UNSUPPORTED
+
+// Makes a transfer verify its server with the certificates of `file` or `pem`, and with none of the system's.
+// Give at most one of them. A proxy that speaks TLS is still verified with the system's.
+CURLcode curl_library_trust_only(CURL *easy, const char *file, struct slice pem);
 
 #endif

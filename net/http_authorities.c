@@ -82,13 +82,9 @@ static CURLcode use_store_cb(CURL *easy, void *context, void *store)
     return SSL_CTX_set1_verify_cert_store(context, store) ? CURLE_OK : CURLE_OUT_OF_MEMORY;
 }
 
-// libcurl reuses a connection only for the same files of authorities, so the first one is not used again.
-void http_authorities_use(struct http_authorities *a, void *easy)
+bool http_authorities_use(struct http_authorities *a, void *easy)
 {
     X509_STORE *store = a->store;
-    if (!store || curl.easy_setopt(easy, CURLOPT_SSL_CTX_FUNCTION, use_store_cb) != CURLE_OK)
-        return;
-    (void)curl.easy_setopt(easy, CURLOPT_SSL_CTX_DATA, store);
-    (void)curl.easy_setopt(easy, CURLOPT_CAINFO, NULL);
-    (void)curl.easy_setopt(easy, CURLOPT_CAPATH, NULL);
+    return store && curl.easy_setopt(easy, CURLOPT_SSL_CTX_DATA, store) == CURLE_OK &&
+           curl.easy_setopt(easy, CURLOPT_SSL_CTX_FUNCTION, use_store_cb) == CURLE_OK;
 }

@@ -7,6 +7,8 @@
 #ifndef KRAFT_NET_HTTP_AUTHORITIES_H
 #define KRAFT_NET_HTTP_AUTHORITIES_H
 
+#include <stdbool.h>
+
 struct http_authorities; // for any thread; its requests must all have the same ca_file
 
 struct http_authorities *http_authorities_new(void);
@@ -17,7 +19,7 @@ void http_authorities_free(struct http_authorities *a); // NULL is allowed
 // Call it while the body of a response arrives. Keeps the authorities that have verified the server, unless
 // some are kept already or libcurl's cannot be shared.
 void http_authorities_keep(struct http_authorities *a, void *easy);
-// Call it after the other options are set. Makes the transfer use the kept authorities, if there are any.
-void http_authorities_use(struct http_authorities *a, void *easy);
+// Makes the transfer use the kept authorities in place of any that libcurl loads. False: there are none.
+bool http_authorities_use(struct http_authorities *a, void *easy);
 
 #endif

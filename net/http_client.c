@@ -33,14 +33,6 @@ static void follow_redirects(CURL *transfer, const char *url)
         (void)curl.easy_setopt(transfer, CURLOPT_FOLLOWLOCATION, 1L);
 }
 
-static CURLcode trust_only(CURL *transfer, struct slice pem)
-{
-    struct curl_blob blob = {(void *)(uintptr_t)pem.data, pem.len, CURL_BLOB_COPY};
-    (void)curl.easy_setopt(transfer, CURLOPT_CAINFO, NULL);
-    (void)curl.easy_setopt(transfer, CURLOPT_CAPATH, NULL);
-    return curl.easy_setopt(transfer, CURLOPT_CAINFO_BLOB, &blob);
-}
-
 static CURLcode present(CURL *transfer, struct slice pem)
 {
     struct curl_blob blob = {(void *)(uintptr_t)pem.data, pem.len, CURL_BLOB_COPY};
@@ -100,7 +92,9 @@ int http_client_fetch(const struct http_client_request *request, struct strbuf *
         (void)curl.easy_setopt(transfer, CURLOPT_POSTFIELDS, request->form);
     else if (!request->user && !request->bearer && !request->no_redirects)
         follow_redirects(transfer, request->url);
-    CURLcode result = request->authorities.len > 0 ? trust_only(transfer, request->authorities) : CURLE_OK;
+    CURLcode result = request->authorities.len > 0
+                          ? curl_library_trust_only(transfer, NULL, request->authorities)
+                          : CURLE_OK;
     if (result == CURLE_OK && request->identity.len > 0)
         result = present(transfer, request->identity);
     if (result == CURLE_OK)

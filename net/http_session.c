@@ -199,10 +199,21 @@ static bool is_loopback(const char *url)
            (strncmp(host, "127.", 4) == 0 && strspn(host, "0123456789.") == len);
 }
 
+// libcurl reuses a connection only for the same files of authorities, so the one that has loaded the shared
+// authorities is not used again.
+static CURLcode set_authorities(CURL *easy, const struct http_request *r)
+{
+    if (r->authorities && http_authorities_use(r->authorities, easy))
+        return curl_library_trust_only(easy, NULL, SLICE_NULL);
+    if (r->ca_file)
+        return curl_library_trust_only(easy, r->ca_file, SLICE_NULL);
+    const char *system_file = getenv("SSL_CERT_FILE"); // libcurl knows only that of the system that built it
+    return system_file && *system_file ? curl.easy_setopt(easy, CURLOPT_CAINFO, system_file) : CURLE_OK;
+}
+
 static void set_options(struct transfer *t, struct curl_slist *headers)
 {
     const struct http_request *r = t->request;
-    const char *system_file = getenv("SSL_CERT_FILE");
     CURL *easy = t->easy;
     (void)curl.easy_setopt(easy, CURLOPT_URL, r->url);
     (void)curl.easy_setopt(easy, CURLOPT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS));
@@ -222,15 +233,6 @@ static void set_options(struct transfer *t, struct curl_slist *headers)
     (void)curl.easy_setopt(easy, CURLOPT_HEADERDATA, t);
     if (r->direct || is_loopback(r->url))
         (void)curl.easy_setopt(easy, CURLOPT_PROXY, "");
-    if (r->ca_file) {
-        (void)curl.easy_setopt(easy, CURLOPT_CAINFO, r->ca_file);
-        (void)curl.easy_setopt(easy, CURLOPT_CAPATH, NULL);
-    } else if (system_file &&
-               *system_file) { // libcurl knows only the path of the system that it was built on
-        (void)curl.easy_setopt(easy, CURLOPT_CAINFO, system_file);
-    }
-    if (r->authorities)
-        http_authorities_use(r->authorities, easy);
     if (r->method[0] != 'P')
         return;
     (void)curl.easy_setopt(easy, CURLOPT_UPLOAD, 1L);
@@ -326,8 +328,10 @@ int http_session_exchange(struct http_session *session, const struct http_reques
         .easy = session->easy, .request = request, .response = response, .progress_at = http_clock()};
     struct curl_slist *headers = make_headers(request);
     set_options(&t, headers);
-    CURLcode result = CURLE_OUT_OF_MEMORY;
-    if (headers && curl.multi_add_handle(session->multi, t.easy) == CURLM_OK) {
+    CURLcode result = headers ? set_authorities(t.easy, request) : CURLE_OUT_OF_MEMORY;
+    if (result == CURLE_OK && curl.multi_add_handle(session->multi, t.easy) != CURLM_OK)
+        result = CURLE_OUT_OF_MEMORY;
+    if (result == CURLE_OK) {
         result = run(session->multi, &t);
         (void)curl.easy_getinfo(t.easy, CURLINFO_RESPONSE_CODE, &response->status);
         (void)curl.multi_remove_handle(session->multi, t.easy);

@@ -5,6 +5,7 @@ groups = [
   'fair',
   'handshakes',
   'hostile',
+  'http_trust',
   'loop',
   'mapping_rules',
   'pause',
@@ -17,7 +18,8 @@ foreach group : groups
   sources += f'test_@group@.c'
 endforeach
 test_net = executable('test_net', sources, override_options: test_options,
-  dependencies: [test_group_dep, net_dep, tls_dep, jansson_dep])
+  dependencies: [test_group_dep, net_dep, tls_dep, jansson_dep, http_client_dep,
+                 dependency('libcurl').partial_dependency(compile_args: true)])
 foreach group : groups
   test('net_' + group, test_net, args: group, suite: 'quick', timeout: 60)
 endforeach
