@@ -75,10 +75,10 @@ static void current_settings(struct node_tls *t, struct tls_settings *out)
 static int make_checked(struct node_tls *t, const struct tls_settings *s, bool renewal,
                         struct tls_context **out, struct errmsg *msg)
 {
-    if (t->has_trust_store == slice_is_null(s->trust.bytes))
-        return err_set(msg, ERR_INVALID, "adding or removing a trust store needs a restart");
     struct tls_context *previous = renewal ? acquire_context(t) : NULL;
     int err = tls_context_create(s, out, msg);
+    if (!err && t->has_trust_store == slice_is_null(s->trust.bytes))
+        err = err_set(msg, ERR_INVALID, "adding or removing a trust store needs a restart");
     err = err ? err : tls_check(s, previous, *out, msg);
     tls_context_unref(previous);
     return err;
@@ -148,7 +148,7 @@ static int install(struct node_tls *t, const struct tls_settings *s, bool renewa
     return 0;
 }
 
-static void warn_of_weak_client_auth(const struct node_tls *t, const struct tls_settings *s)
+static void warn_of_ignored_client_auth(const struct node_tls *t, const struct tls_settings *s)
 {
     bool wanted =
         slice_equal_str(config_trim(config_values_get(t->use.values, "ssl.client.auth")), "required");
@@ -157,10 +157,6 @@ static void warn_of_weak_client_auth(const struct node_tls *t, const struct tls_
         log_warn(t->owner->log, "tls",
                  "ssl.client.auth applies to a SASL listener only with the listener's prefix", "listener=%s",
                  t->use.listener);
-    if (s->client_auth != TLS_AUTH_NONE && !t->has_trust_store)
-        log_warn(t->owner->log, "tls",
-                 "client certificates of all public authorities are accepted; set ssl.truststore.location",
-                 "listener=%s", t->use.listener);
 }
 
 static int add_listener(struct certificates *c, struct tls_use use, struct errmsg *msg)
@@ -181,7 +177,7 @@ static int add_listener(struct certificates *c, struct tls_use use, struct errms
     if (err)
         err_prefix(msg, "listener %s", use.listener);
     else if (use.accepts)
-        warn_of_weak_client_auth(t, &s);
+        warn_of_ignored_client_auth(t, &s);
     tls_settings_fini(&s);
     return err;
 }

@@ -38,8 +38,8 @@ latency_dep = declare_dependency(link_with: latency_lib, include_directories: ro
 migration_lib = static_library('migration', files('migration/config_review.c', 'migration/findings.c'),
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [security_dep, config_dep, base_dep])
-migration_dep = declare_dependency(link_with: migration_lib, dependencies: [security_dep, config_dep, base_dep])
+  dependencies: [security_dep, tls_dep, config_dep, base_dep])
+migration_dep = declare_dependency(link_with: migration_lib, dependencies: [security_dep, tls_dep, config_dep, base_dep])
 
 # Listed here because subdir() would put a folder where the program is linked.
 admin_sources = files(

@@ -154,6 +154,11 @@ static int configure(SSL_CTX *ssl, const struct tls_settings *s, struct errmsg *
     if (s->use.accepts && slice_is_null(s->keys.bytes))
         return err_set(msg, ERR_INVALID,
                        "TLS needs a certificate: set ssl.keystore.location to a PEM, PKCS12 or JKS file");
+    if (tls_settings_lack_trust_store(s))
+        return err_set(msg, ERR_INVALID,
+                       "ssl.client.auth needs a trust store: set ssl.truststore.location to the authority of "
+                       "your clients. To accept the certificates of all public authorities, set it to the "
+                       "system's bundle, such as /etc/ssl/certs/ca-certificates.crt");
     set_options(ssl, s->client_auth);
     if (slice_is_null(s->trust.bytes) && (s->use.dials || s->client_auth != TLS_AUTH_NONE))
         (void)SSL_CTX_set_default_verify_paths(ssl);

@@ -75,6 +75,15 @@ void tls_settings_fini(struct tls_settings *s)
     arena_fini(&s->arena);
 }
 
+// Without a trust store, Java takes the system's authorities, which certify anybody. An optional certificate
+// matters only where it names the user, which on a SASL listener it does not.
+bool tls_settings_lack_trust_store(const struct tls_settings *s)
+{
+    bool grants = s->client_auth == TLS_AUTH_REQUIRED ||
+                  (s->client_auth == TLS_AUTH_REQUESTED && s->use.protocol == SECURITY_SSL);
+    return s->use.accepts && grants && !s->trust.location && !s->trust.text;
+}
+
 // Returns NULL, or why the file cannot be read.
 static const char *read_whole(int fd, struct arena *arena, struct slice *out)
 {

@@ -48,6 +48,8 @@ static inline bool tls_is_used(enum security_protocol p)
 void tls_settings_init(struct tls_settings *s, const struct tls_use *use,
                        const struct config_values *dynamic);
 void tls_settings_fini(struct tls_settings *s);
+// Whether a client would get in, or get a name, by a certificate whose authority nobody has chosen.
+bool tls_settings_lack_trust_store(const struct tls_settings *s);
 int tls_settings_read_stores(struct tls_settings *s, struct errmsg *msg); // ERR_INVALID
 // A hash of the stores' keys and, once they are read, of their contents.
 uint64_t tls_settings_fingerprint(const struct tls_settings *s);

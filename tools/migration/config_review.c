@@ -6,6 +6,7 @@
 #include "core/config/listener_config.h"
 #include "core/config/resolve.h"
 #include "core/security/sasl_config.h"
+#include "net/tls/settings.h"
 
 static const struct finding_kind zookeeper = {
     FINDING_BLOCKER, "zookeeper",
@@ -30,6 +31,10 @@ static const struct finding_kind mechanism = {
     FINDING_BLOCKER, "sasl-mechanism",
     "Move its clients to PLAIN, SCRAM, OAUTHBEARER, GSSAPI or mutual TLS, then take it out of "
     "sasl.enabled.mechanisms."};
+static const struct finding_kind no_trust_store = {
+    FINDING_BLOCKER, "no-trust-store",
+    "Set ssl.truststore.location in the node's file to the authority of your clients; kraft-server does not "
+    "start without it."};
 static const struct finding_kind two_phase = {
     FINDING_NOTE, "two-phase-commit",
     "No released client uses it. To commit together with a database, see docs/develop/exactly-once.md."};
@@ -179,6 +184,19 @@ static void review_mechanisms(const struct server_config *c, const char *node, s
     }
 }
 
+static void review_trust_stores(const struct server_config *c, const char *node, struct findings *f)
+{
+    for (const struct config_endpoint *e = c->listeners; e < c->listeners + c->listeners_count; e++) {
+        const struct tls_use use = {&c->values, (const char *)e->name.data, e->security, .accepts = true};
+        struct tls_settings s;
+        tls_settings_init(&s, &use, NULL);
+        if (tls_is_used(use.protocol) && tls_settings_lack_trust_store(&s))
+            findings_add(f, &no_trust_store, node,
+                         "Listener %s asks for client certificates, but has no trust store", use.listener);
+        tls_settings_fini(&s);
+    }
+}
+
 struct server_config *config_review_node(const struct config_values *values, const char *node,
                                          struct findings *f)
 {
@@ -200,8 +218,10 @@ struct server_config *config_review_node(const struct config_values *values, con
     if (!on_zookeeper && server_config_make(&rest, NULL, &c, &why) != 0)
         findings_add(f, &invalid, node, "%s", why.text);
     config_values_fini(&rest);
-    if (c)
+    if (c) {
         review_mechanisms(c, node, f);
+        review_trust_stores(c, node, f);
+    }
     return c;
 }
 

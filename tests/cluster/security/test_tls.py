@@ -159,6 +159,30 @@ def test_bad_settings_are_refused_with_their_reason_and_without_secrets(cluster,
     assert node.start(wait=False).process.wait(60) == 1 and 'could not connect to each other' in node.log_tail()
 
 
+def test_client_certificates_count_only_with_a_stated_trust_store(cluster, pki):
+    node = tls_node.prepare(cluster, {'ssl': {}, 'sasl': {}}, {KEYS: pki.server.pem, 'sasl.enabled.mechanisms': 'SCRAM-SHA-512',
+                                                              'kraft.http.tls': 'true', 'http.listener': f'{kraft.HOST}:{kraft.free_ports(1)[0]}'})
+    good, auth, own = node.extra, 'ssl.client.auth', 'listener.name.{}.ssl.client.auth'.format
+    for keys, refused in [
+            ({auth: 'required'}, 'SSL'), ({own('ssl'): 'requested'}, 'SSL'), ({own('sasl'): 'required'}, 'SASL'), ({own('http'): 'required'}, 'HTTP'),
+            ({auth: 'required', TRUST: pki.ca.cert, f'listener.name.ssl.{TRUST}': ''}, 'SSL'),
+            ({auth: 'required', own('ssl'): 'none'}, None), ({own('sasl'): 'requested', own('http'): 'requested'}, None),
+            ({auth: 'required', f'listener.name.ssl.{TRUST}': pki.ca.cert}, None), ({auth: 'required', TRUST: ssl.get_default_verify_paths().cafile}, None)]:
+        node.extra = good | keys
+        node.write_config()
+        done = subprocess.run([node.program, '--check-config', node.config], capture_output=True, text=True, timeout=60, check=False)
+        assert done.returncode == (2 if refused else 0), (keys, done.stderr)
+        assert not refused or f'listener {refused}: ssl.client.auth needs a trust store' in done.stderr
+    node.start()
+    removal = kraft.admin(node.address, 'configs', 'alter', '--broker', '1', '--set', f'listener.name.ssl.{TRUST}=', check=False)
+    assert 'needs a trust store' in removal.stderr
+    node.extra = good | REQUIRED
+    node.write_config()
+    kraft.wait_for('a refused restart', lambda: 'needs a trust store' in kraft.admin(node.address, 'brokers', 'can-restart', '1', check=False).stdout, step=0.2)
+    node.stop()
+    assert node.start(wait=False).process.wait(60) == 1 and 'needs a trust store' in node.log_tail()
+
+
 def test_changed_files_are_loaded_and_bad_ones_leave_the_old_certificate(cluster, pki, tmp_path):
     first, second, context = pki.ca.issue('server'), pki.ca.issue('server'), pki.ca.context()
     bad = {'no private key': second.cert, 'another subject': pki.alice.pem, 'lacks a subjectAltName': pki.server.pem,

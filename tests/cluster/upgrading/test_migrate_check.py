@@ -160,6 +160,13 @@ def test_only_brokers_without_a_flush_key_are_told_that_they_will_sync(imitate, 
     assert 'log.flush.interval.ms=60000' in str(report)
 
 
+def test_client_certificates_without_a_trust_store_block_the_move(imitate):
+    cluster = imitate([4, 5, 6], [1])
+    mutual = {'listener.security.protocol.map': 'PLAINTEXT:SSL,CONTROLLER:PLAINTEXT', 'ssl.client.auth': 'required'}
+    cluster.settings |= {4: mutual, 5: mutual | {'listener.name.plaintext.ssl.truststore.location': '/ca'}, 6: mutual | {'ssl.truststore.certificates': None}}
+    assert found(cluster.report(), 'blocker') == {'no-trust-store': ['node 4']}
+
+
 def test_each_safer_default_is_listed_until_the_brokers_set_its_key(imitate):
     cluster = imitate([4], [1])
     lines = ['offsets.retention.minutes=10080', 'log.retention.hours=168', 'group.share.delivery.count.limit=5',
