@@ -188,28 +188,50 @@ static bool is_worse_after_restart(const struct problem_type *type)
     return false;
 }
 
+static bool has_problem(const struct problems *list, node_id node, enum problem problem)
+{
+    for (const struct finding *f = list->first; f; f = f->next)
+        if (f->subject.node == node && f->type == &problem_types[problem])
+            return true;
+    return false;
+}
+
+// A node whose own certificate was renewed starts, but it cannot connect to a voter whose certificate has
+// expired. An expired certificate that only clients see fails no start, which tells the two apart.
+static void check_voter_certificates(struct admin *a, struct verdict *v, const struct problems *found,
+                                     struct broker_list voters)
+{
+    for (const struct finding *f = found->first; f; f = f->next)
+        if (f->type == &problem_types[PROBLEM_CERTIFICATE_EXPIRED] &&
+            broker_list_has(voters, f->subject.node) && !broker_list_has(v->nodes, f->subject.node) &&
+            has_problem(found, f->subject.node, PROBLEM_NEXT_START_FAILS))
+            (void)add_reason(v, f->type->code, true,
+                             arena_printf(&a->arena, "a restarted node could not connect to voter %d: %s",
+                                          f->subject.node, finding_message(f, &a->arena)));
+}
+
 // A node that is too old, or does not answer, has no such problem to tell.
 static void check_problems(struct admin *a, struct admin_patience patience, struct verdict *v,
-                           const struct inventory *inv, bool has_voter)
+                           const struct inventory *inv, struct broker_list voters)
 {
     struct problems found = {.arena = &a->arena};
     struct kp_describe_problems_response r;
     const struct kp_describe_problems_request own = {.cluster = false};
     struct kclient_calls calls = {.arena = &a->arena};
-    for (int32_t i = 0; i < v->nodes.count; i++) {
-        const struct inventory_broker *broker = inventory_broker(inv, v->nodes.ids[i]);
-        if (broker && !broker->info.fenced)
-            (void)kclient_calls_add(&calls, v->nodes.ids[i], KP_API_DESCRIBE_PROBLEMS, &own);
-    }
+    for (const struct inventory_broker *b = inv->brokers; b < inv->brokers + inv->brokers_count; b++)
+        if (!b->info.fenced &&
+            (broker_list_has(v->nodes, b->info.broker_id) || broker_list_has(voters, b->info.broker_id)))
+            (void)kclient_calls_add(&calls, b->info.broker_id, KP_API_DESCRIBE_PROBLEMS, &own);
     for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call; call = call->next)
         if (call->response)
             problems_take_response(&found, call->response);
-    if (has_voter && admin_call_within(a, patience, KP_API_DESCRIBE_PROBLEMS,
-                                       &(struct kp_describe_problems_request){.cluster = true}, &r) == 0)
+    if (admin_call_within(a, patience, KP_API_DESCRIBE_PROBLEMS,
+                          &(struct kp_describe_problems_request){.cluster = true}, &r) == 0)
         problems_take_response(&found, &r);
     for (const struct finding *f = found.first; f; f = f->next)
         if (broker_list_has(v->nodes, f->subject.node) && is_worse_after_restart(f->type))
             (void)add_reason(v, f->type->code, true, finding_message(f, &a->arena));
+    check_voter_certificates(a, v, &found, voters);
 }
 
 struct admin_result brokers_restart_verdict(struct admin *a, struct admin_patience patience,
@@ -237,7 +259,7 @@ struct admin_result brokers_restart_verdict(struct admin *a, struct admin_patien
     v.margin = (int32_t)margin;
     v.reasons = json_array();
     json_t *voters = check_quorum(a, &v, &quorum);
-    check_problems(a, patience, &v, &inv, count_stopping(&v, quorum.voters) > 0);
+    check_problems(a, patience, &v, &inv, quorum.caught_up);
     for (enum restart_risk risk = 0; risk < RISK_NONE; risk++)
         check_partitions(a, &v, &inv, risk);
     hmap_fini(&v.stops);
