@@ -14,11 +14,13 @@
 #include "core/config/check.h"
 #include "core/config/mirror_config.h"
 #include "core/config/pools.h"
+#include "net/http_stores.h"
 #include "net/tls/checks.h"
 #include "net/tls/mapping_rules.h"
 #include "net/tls/subject.h"
 
 #define WATCH_MS 1000
+#define DATE_BYTES 32
 #define RETRY_ROUNDS 60 // refused stores are tried and logged again; a certificate may have become valid
 
 struct node_tls {
@@ -33,20 +35,24 @@ struct node_tls {
 };
 
 struct certificates {
-    struct tls_provider provider; // first member
-    struct log_sink *log;         // may be NULL
-    struct node_tls *listeners;   // those with TLS
-    unsigned count;               // of them
-    struct node_loop *loop;       // runs `start` and `timer`
-    struct node_task start;       // starts the timer
-    struct node_timer timer;      // queues the job
-    struct node_job job;          // renews all listeners
-    struct mutex mutex;           // guards what follows; never held while files are read
-    struct node_pool *pool;       // one thread; NULL unless watching
-    bool queued;                  // the job waits for the thread
-    struct config_values dynamic; // this node's dynamic config
-    bool configured;              // it has been set
-    bool restoring;               // it dates from before this start, so the next round is no renewal
+    struct tls_provider provider;                   // first member
+    struct log_sink *log;                           // may be NULL
+    struct node_tls *listeners;                     // those with TLS
+    unsigned count;                                 // of them
+    struct chain_period period;                     // see certificates_period
+    struct http_stores http[HTTP_STORES_MAX];       // only watched
+    unsigned http_count;                            // of them
+    struct node_loop *loop;                         // runs `start` and `timer`
+    struct node_task start;                         // starts the timer
+    struct node_timer timer;                        // queues the job
+    struct node_job job;                            // renews all listeners
+    struct mutex mutex;                             // guards what follows; never held while files are read
+    struct tls_status http_status[HTTP_STORES_MAX]; // of `http`
+    struct node_pool *pool;                         // one thread; NULL unless watching
+    bool queued;                                    // the job waits for the thread
+    struct config_values dynamic;                   // this node's dynamic config
+    bool configured;                                // it has been set
+    bool restoring; // it dates from before this start, so the next round is no renewal
 };
 
 static struct certificates *certificates_of(struct tls_provider *p)
@@ -84,12 +90,10 @@ static int make_checked(struct node_tls *t, const struct tls_settings *s, bool r
     return err;
 }
 
-static time_ms expiry_of(const X509 *certificate)
+static const char *format_date(time_ms when, char text[DATE_BYTES])
 {
-    struct tm end;
-    return certificate && ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end)
-               ? (time_ms)timegm(&end) * 1000
-               : 0;
+    (void)strftime(text, DATE_BYTES, "%FT%TZ", gmtime_r(&(time_t){when / 1000}, &(struct tm){0}));
+    return text;
 }
 
 static void log_loaded(const struct node_tls *t, const X509 *certificate)
@@ -98,16 +102,20 @@ static void log_loaded(const struct node_tls *t, const X509 *certificate)
         log_info(t->owner->log, "tls", "stores loaded", "listener=%s", t->use.listener);
         return;
     }
-    char date[32];
+    char date[DATE_BYTES];
     struct strbuf subject = {0};
-    time_t end = t->status.expires / 1000;
-    bool expired = end < time(NULL);
-    (void)strftime(date, sizeof date, "%FT%TZ", gmtime_r(&end, &(struct tm){0}));
+    bool expired = t->status.expires / 1000 < time(NULL);
     subject_format(X509_get_subject_name(certificate), &subject);
     log_write(t->owner->log, expired ? LOG_LEVEL_ERROR : LOG_LEVEL_INFO, "tls",
               expired ? "the certificate has expired" : "stores loaded",
-              "listener=%s subject=\"%s\" expires=%s", t->use.listener, strbuf_text(&subject), date);
+              "listener=%s subject=\"%s\" expires=%s", t->use.listener, strbuf_text(&subject),
+              format_date(t->status.expires, date));
     strbuf_fini(&subject);
+    const struct tls_authority *a = &t->status.authority;
+    if (a->expires != 0 && a->expires / 1000 < time(NULL))
+        log_error(t->owner->log, "tls", "an authority of the certificate has expired",
+                  "listener=%s subject=\"%s\" store=\"%s\" expires=%s", t->use.listener, a->subject, a->store,
+                  format_date(a->expires, date));
 }
 
 // They stay trusted here, as in Java, but librdkafka and other users of OpenSSL refuse what they have signed.
@@ -137,9 +145,12 @@ static int install(struct node_tls *t, const struct tls_settings *s, bool renewa
         tls_context_unref(next);
         return err;
     }
+    struct tls_authority authority;
+    tls_context_find_authority(next, &authority);
     mutex_lock(&t->owner->mutex);
     t->context = next;
-    t->status.expires = expiry_of(tls_context_certificate(next));
+    t->status.expires = chain_expiry(tls_context_certificate(next));
+    t->status.authority = authority;
     mutex_unlock(&t->owner->mutex);
     tls_context_unref(previous);
     t->loaded = tls_settings_fingerprint(s);
@@ -191,7 +202,7 @@ static void renew(struct node_tls *t, struct tls_settings *s, bool restoring)
     uint64_t found = tls_settings_fingerprint(s);
     if (t->status.refused && found == t->refused && !restoring && --t->retry_rounds > 0)
         return;
-    if (!err && found != t->loaded)
+    if (!err && (found != t->loaded || tls_context_is_outdated(t->context)))
         err = install(t, s, !restoring, &msg);
     mutex_lock(&t->owner->mutex);
     t->status.refused = err != 0;
@@ -202,6 +213,18 @@ static void renew(struct node_tls *t, struct tls_settings *s, bool restoring)
     t->retry_rounds = RETRY_ROUNDS;
     log_error(t->owner->log, "tls", "new stores refused; the old ones stay in use",
               "listener=%s reason=\"%s\"", t->use.listener, msg.text);
+}
+
+static void look_at_http_stores(struct certificates *c)
+{
+    for (unsigned i = 0; i < c->http_count; i++) {
+        struct tls_status found;
+        if (!http_stores_look(&c->http[i], &found))
+            continue;
+        mutex_lock(&c->mutex);
+        c->http_status[i] = found;
+        mutex_unlock(&c->mutex);
+    }
 }
 
 static void renew_all(struct node_job *job)
@@ -217,6 +240,7 @@ static void renew_all(struct node_job *job)
         renew(&c->listeners[i], &s, restoring);
         tls_settings_fini(&s);
     }
+    look_at_http_stores(c);
 }
 
 static void queue_renewal(struct certificates *c)
@@ -321,10 +345,10 @@ static void configure(struct tls_provider *p, struct config_values *dynamic)
 static bool status(struct tls_provider *p, unsigned index, struct tls_status *out)
 {
     struct certificates *c = certificates_of(p);
-    if (index >= c->count)
+    if (index >= c->count + c->http_count)
         return false;
     mutex_lock(&c->mutex);
-    *out = c->listeners[index].status;
+    *out = index < c->count ? c->listeners[index].status : c->http_status[index - c->count];
     mutex_unlock(&c->mutex);
     return true;
 }
@@ -332,12 +356,14 @@ static bool status(struct tls_provider *p, unsigned index, struct tls_status *ou
 int certificates_load(const struct server_config *config, struct log_sink *log, struct tls_provider **out,
                       struct errmsg *msg)
 {
+    time_ms now = (time_ms)time(NULL) * 1000; // before the checks, during which a certificate may expire
     size_t room = config->listeners_count + 2;
     for (const struct mirror_credentials *m = config->mirror_credentials; m; m = m->next)
         room++;
     struct certificates *c = mem_alloc(sizeof *c);
     *c = (struct certificates){.provider = {find, validate, configure, status},
                                .log = log,
+                               .period = CHAIN_PERIOD_ALWAYS,
                                .listeners = mem_calloc(room, sizeof *c->listeners),
                                .start.run = start_cb,
                                .timer.fire = timer_cb,
@@ -366,10 +392,19 @@ int certificates_load(const struct server_config *config, struct log_sink *log, 
             msg);
     for (const struct mirror_credentials *m = config->mirror_credentials; !err && m; m = m->next)
         err = add_listener(c, (struct tls_use){&m->values, m->label, m->protocol, .dials = true}, msg);
-    *out = !err && c->count > 0 ? &c->provider : NULL;
+    for (unsigned i = 0; !err && i < c->count; i++)
+        tls_context_narrow_period(c->listeners[i].context, &c->period, now);
+    c->http_count = http_stores_find(&config->values, c->http);
+    look_at_http_stores(c);
+    *out = !err && c->count + c->http_count > 0 ? &c->provider : NULL;
     if (!*out)
         certificates_free(&c->provider);
     return err;
+}
+
+struct chain_period certificates_period(struct tls_provider *p)
+{
+    return p ? certificates_of(p)->period : CHAIN_PERIOD_ALWAYS;
 }
 
 void certificates_free(struct tls_provider *p)
@@ -381,6 +416,8 @@ void certificates_free(struct tls_provider *p)
         tls_context_unref(c->listeners[i].context);
         mapping_rules_free(c->listeners[i].rules);
     }
+    for (unsigned i = 0; i < c->http_count; i++)
+        http_stores_fini(&c->http[i]);
     config_values_fini(&c->dynamic);
     mutex_fini(&c->mutex);
     mem_free(c->listeners);

@@ -24,6 +24,7 @@ net_lib = static_library('net', files(
     'dial.c',
     'handshakes.c',
     'http_server.c',
+    'http_stores.c',
     'http_tls.c',
     'listen.c',
     'loop.c',

@@ -74,8 +74,8 @@ PROBLEM(METADATA_FILES_DAMAGED, "metadata_files_damaged", CRITICAL, "quorum",
     "their disk is mounted and has room")
 PROBLEM(NEXT_START_FAILS, "next_start_fails", CRITICAL, "brokers",
     "node {node} would fail at its next start", "{count} nodes would fail at their next start",
-    "correct the file that health names before the node restarts. The running node checks the file again by "
-    "itself")
+    "correct the file that health names, or renew the expired certificate, before the node restarts. The "
+    "running node checks the files again by itself")
 PROBLEM(BATCH_LIMIT_TOO_LOW, "batch_limit_too_low", CRITICAL, "partitions",
     "1 topic refuses every write, because no batch fits its max.message.bytes",
     "{count} topics refuse every write, because no batch fits their max.message.bytes",
@@ -113,7 +113,8 @@ PROBLEM(METADATA_DISK_FULL, "metadata_disk_full", CRITICAL, "quorum",
     "free some space on the disk of the metadata log, but delete none of that log's files")
 PROBLEM(CERTIFICATE_EXPIRED, "certificate_expired", CRITICAL, "brokers",
     "a certificate of node {node} has expired", "{count} certificates have expired",
-    "put a new certificate in the key store. The node reloads the key store by itself")
+    "put a new certificate in the key store. If health names an authority, renew that one instead, in the "
+    "store that health names and wherever it is trusted. The node reloads its stores by itself")
 PROBLEM(KEY_STORE_REFUSED, "key_store_refused", CRITICAL, "brokers",
     "node {node} cannot load new TLS stores, and keeps the old ones only until it restarts",
     "{count} listeners cannot load new TLS stores, and keep the old ones only until a restart",
@@ -389,7 +390,8 @@ PROBLEM(STANDBY_DISK_FULL, "standby_disk_full", WARNING, "quorum",
     "free some space on the disk of the metadata log, but delete none of that log's files")
 PROBLEM(CERTIFICATE_EXPIRING, "certificate_expiring", WARNING, "brokers",
     "a certificate of node {node} expires within two weeks", "{count} certificates expire within two weeks",
-    "put a new certificate in the key store. The node reloads the key store by itself")
+    "put a new certificate in the key store. If health names an authority, renew that one instead, in the "
+    "store that health names and wherever it is trusted. The node reloads its stores by itself")
 PROBLEM(CLOCK_AHEAD, "clock_ahead", WARNING, "brokers",
     "the clock of broker {node} is ahead of the others", "the clocks of {count} brokers are ahead",
     "set the clocks right, before records or offsets expire early")

@@ -155,6 +155,15 @@ static void write_certificates(struct exposition *e, struct tls_provider *tls)
     for (unsigned i = 0; tls->status(tls, i, &s); i++)
         if (s.expires > 0)
             exposition_sample(e, LABEL(e, "listener", s.listener), s.expires / 1000);
+    exposition_family(
+        e, "kraft_tls_authority_expiry_timestamp_seconds",
+        "When the first of the authorities expires that the listener's certificate depends on.");
+    for (unsigned i = 0; tls->status(tls, i, &s); i++)
+        if (s.authority.expires > 0)
+            exposition_sample(e,
+                              exposition_label(e, LABEL(e, "listener", s.listener), "subject",
+                                               slice_str(s.authority.subject)),
+                              s.authority.expires / 1000);
     exposition_family(e, "kraft_tls_reload_failed",
                       "1 if the latest key store was refused and an older one is in use.");
     for (unsigned i = 0; tls->status(tls, i, &s); i++)

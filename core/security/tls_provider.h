@@ -6,11 +6,21 @@
 #include "core/base/node.h"
 #include "core/config/values.h"
 
-// The state of one listener's certificate, for metrics.
+#define TLS_SUBJECT_BYTES 200 // with the NUL; a longer subject is cut
+
+// Of the authorities that a certificate depends on, the one that expires first.
+struct tls_authority {
+    time_ms expires;                 // 0: there is none
+    char subject[TLS_SUBJECT_BYTES]; // its name
+    const char *store;               // where it stands, such as "the key store"; constant text
+};
+
+// The state of one listener's certificates, for health and metrics.
 struct tls_status {
-    const char *listener; // its name
-    time_ms expires;      // end of the certificate in use; 0: there is none
-    bool refused;         // the latest stores were refused, so older ones are in use
+    const char *listener;           // its name, or that of another user of a store, such as "mirror:NAME"
+    time_ms expires;                // end of the certificate in use; 0: there is none
+    struct tls_authority authority; // may end before it
+    bool refused;                   // the latest stores were refused, so older ones are in use
 };
 
 struct tls_provider {

@@ -36,6 +36,7 @@ struct server_opts {
     const struct uuid
         *log_dir_ids; // directory.id of each of config->log_dirs; copied; zero for one that cannot be read
     struct uuid metadata_dir_id; // directory.id of config->metadata_log_dir
+    time_ms trial_start;         // for server_check_sasl: when the start would be; 0: unknown
     bool disk_replaced;          // this node's disk was replaced on purpose (static quorum)
     host_lookup *lookup;         // resolves host names in connection limits; may be NULL
     void (*running)(void *data); // serving: unfenced, or, without a broker role, the quorum is up; may be

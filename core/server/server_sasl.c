@@ -140,12 +140,16 @@ static struct refresher *add_refresher(struct server *s, void (*work)(struct nod
     return r;
 }
 
-// A check of the configuration asks no provider, and a file may be absent until the node starts.
-static void check_file(struct server *s, struct oauth_source *source)
+// A check of the configuration asks no provider. Unless the start is now, a file may still come before it.
+static int check_file(struct server *s, struct oauth_source *source, struct errmsg *msg)
 {
     struct errmsg why = {""};
-    if (source->is_file && oauth_source_refresh(source, 0, 0, &why) != 0)
+    int err = source->is_file ? oauth_source_refresh(source, 0, s->opts.trial_start, &why) : 0;
+    if (err != 0 && s->opts.trial_start != 0)
+        return err_set(msg, err, "%s", why.text);
+    if (err != 0)
         log_warn(s->log, "sasl", "the node cannot start with this file as it is now", "%s", why.text);
+    return 0;
 }
 
 // A bad file or a missing library stops the start. A provider that is down does not, nor does its
@@ -156,8 +160,8 @@ static int keep_fresh(struct server *s, struct oauth_source *source, struct errm
         return 0;
     source->log = s->log;
     if (!s->node) { // see server_check_sasl
-        check_file(s, source);
-        return source->system->check_trust(&source->request.trust, msg);
+        int err = check_file(s, source, msg);
+        return err ? err : source->system->check_trust(&source->request.trust, msg);
     }
     struct errmsg why = {""};
     if (source->system->check_trust(&source->request.trust, &why) != 0)

@@ -298,14 +298,14 @@ groups:
           runbook: Check the producers of the topic, `kraft_produce_refused_total` and `kraft-admin topics describe`.
 
       - alert: KraftCertificateExpiring
-        expr: kraft_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400 or kraft_tls_reload_failed == 1
+        expr: kraft_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400 or kraft_tls_authority_expiry_timestamp_seconds - time() < 14 * 86400 or kraft_tls_reload_failed == 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: 'Listener {{ $labels.listener }} of {{ $labels.instance }} needs a new certificate'
-          description: A certificate expires within 14 days, or its replacement was refused.
+          summary: 'Listener {{ $labels.listener }} of {{ $labels.instance }} needs a new certificate{{ with $labels.subject }} for the authority {{ . }}{{ end }}'
+          description: A certificate or one of its authorities expires within 14 days, or its replacement was refused.
           problems: certificate_expiring, key_store_refused
-          runbook: "Run `kraft-admin health`. For `certificate_expiring`: Put a new certificate in the key store. The node reloads the key store by itself. See docs/secure/tls.md#renew-certificates. For `key_store_refused`: Correct the files of the key store or trust store. The log of the node says what is wrong with the files. See docs/secure/tls.md#renew-certificates."
+          runbook: "Run `kraft-admin health`. For `certificate_expiring`: Put a new certificate in the key store. If health names an authority, renew that one instead, in the store that health names and wherever it is trusted. The node reloads its stores by itself. See docs/secure/tls.md#renew-certificates. For `key_store_refused`: Correct the files of the key store or trust store. The log of the node says what is wrong with the files. See docs/secure/tls.md#renew-certificates."
 
       - alert: KraftOAuthKeysStale
         expr: kraft_oauth_keys == 0 or kraft_oauth_keys_age_seconds > 3 * 3600

@@ -60,6 +60,27 @@ static const char *compare(const struct tls_settings *s, const X509 *previous, c
     return NULL;
 }
 
+// Only what comes with a new certificate is judged. A change of the trust store alone must never wait, since
+// it may take an authority's rights away.
+static int check_new_chain(const struct tls_context *previous, const struct tls_context *next,
+                           struct errmsg *msg)
+{
+    const X509 *own = tls_context_certificate(next);
+    if (!own || X509_cmp(tls_context_certificate(previous), own) == 0)
+        return 0;
+    struct tls_authority before, after;
+    time_ms now = (time_ms)time(NULL) * 1000;
+    tls_context_find_authority(next, &after);
+    if (after.expires == 0 || after.expires > now)
+        return 0;
+    tls_context_find_authority(previous, &before);
+    if (before.expires != 0 && before.expires <= now) // it is no worse than the one in use
+        return 0;
+    return err_set(msg, ERR_INVALID,
+                   "the new certificate depends on the authority %s in %s, which has expired", after.subject,
+                   after.store);
+}
+
 int tls_check(const struct tls_settings *s, const struct tls_context *previous,
               const struct tls_context *next, struct errmsg *msg)
 {
@@ -67,12 +88,13 @@ int tls_check(const struct tls_settings *s, const struct tls_context *previous,
         previous ? compare(s, tls_context_certificate(previous), tls_context_certificate(next)) : NULL;
     if (reason)
         return err_set(msg, ERR_INVALID, "%s", reason);
-    if (!s->use.accepts || !s->use.dials)
-        return 0;
+    int err = previous ? check_new_chain(previous, next, msg) : 0;
+    if (err || !s->use.accepts || !s->use.dials)
+        return err;
     if ((reason = try_handshake(next, next)))
         return err_set(msg, ERR_INVALID,
-                       "nodes could not connect to each other (%s): the certificate must be valid, and the "
-                       "trust store must hold its authority",
+                       "nodes could not connect to each other (%s): the certificate and its chain must be "
+                       "valid, and the trust store must hold its authority",
                        reason);
     // Other nodes may still use the old stores, unless those have stopped working, as after expiry.
     if (previous && !try_handshake(previous, previous) &&

@@ -17,10 +17,12 @@
 #define AUTHORITY_HINTS_MAX 100 // more names could exceed Java's limit for a handshake message
 
 struct tls_context {
-    atomic_uint refs; // owners
-    SSL_CTX *ssl;     // for both ends
-    bool check_host;  // of servers
-    bool dials_1_2;   // ssl.protocol caps outgoing connections
+    atomic_uint refs;   // owners
+    SSL_CTX *ssl;       // for both ends
+    time_ms outdated;   // see tls_context_is_outdated; INT64_MAX: never
+    bool trusts_system; // its authorities are loaded, for want of a trust store
+    bool check_host;    // of servers
+    bool dials_1_2;     // ssl.protocol caps outgoing connections
 };
 
 const char *tls_failure(const SSL *session)
@@ -90,17 +92,36 @@ static void set_options(SSL_CTX *ssl, enum tls_client_auth auth)
 
 // ---- stores
 
-// Removes the issuer of `child` from the list and returns it; NULL at the end of the chain.
-static X509 *take_issuer(STACK_OF(X509) * list, X509 *child)
+// Whether `next` is the same authority, certified by the same issuer for longer.
+static bool renews(const X509 *next, const X509 *old)
 {
-    for (int i = 0; i < sk_X509_num(list) && X509_self_signed(child, 0) != 1; i++)
-        if (X509_check_issued(sk_X509_value(list, i), child) == X509_V_OK)
-            return sk_X509_delete(list, i);
-    return NULL;
+    return X509_NAME_cmp(X509_get_subject_name(next), X509_get_subject_name(old)) == 0 &&
+           X509_issuer_name_cmp(next, old) == 0 &&
+           EVP_PKEY_eq(X509_get0_pubkey(next), X509_get0_pubkey(old)) == 1 &&
+           chain_expiry(next) > chain_expiry(old);
 }
 
-static int use_identity(SSL_CTX *ssl, const struct keystore *store, struct errmsg *msg)
+// Removes the issuer of `child` from the list and returns it; NULL at the end of the chain. A renewed issuer
+// is preferred, but one that is not valid yet only brings `outdated` forward.
+static X509 *take_issuer(STACK_OF(X509) * list, X509 *child, time_ms *outdated)
 {
+    int best = -1;
+    for (int i = 0; i < sk_X509_num(list) && X509_self_signed(child, 0) != 1; i++) {
+        X509 *issuer = sk_X509_value(list, i);
+        if (X509_check_issued(issuer, child) != X509_V_OK ||
+            (best >= 0 && !renews(issuer, sk_X509_value(list, best))))
+            continue;
+        if (best < 0 || chain_start(issuer) / 1000 <= time(NULL))
+            best = i;
+        else if (chain_start(issuer) < *outdated)
+            *outdated = chain_start(issuer);
+    }
+    return best < 0 ? NULL : sk_X509_delete(list, best);
+}
+
+static int use_identity(struct tls_context *c, const struct keystore *store, struct errmsg *msg)
+{
+    SSL_CTX *ssl = c->ssl;
     X509 *link = NULL;
     for (int i = 0; !link && i < sk_X509_num(store->certificates); i++)
         if (X509_check_private_key(sk_X509_value(store->certificates, i), store->key))
@@ -110,7 +131,7 @@ static int use_identity(SSL_CTX *ssl, const struct keystore *store, struct errms
         return err_set(msg, ERR_INVALID, "no certificate matches the private key");
     STACK_OF(X509) *unused = sk_X509_dup(store->certificates);
     bool ok = SSL_CTX_use_certificate(ssl, link) && SSL_CTX_use_PrivateKey(ssl, store->key);
-    while (ok && (link = take_issuer(unused, link)))
+    while (ok && (link = take_issuer(unused, link, &c->outdated)))
         ok = SSL_CTX_add1_chain_cert(ssl, link);
     sk_X509_free(unused);
     return ok ? 0 : err_set(msg, ERR_INVALID, "OpenSSL refuses the certificate: %s", tls_failure(NULL));
@@ -128,7 +149,7 @@ static int use_anchors(SSL_CTX *ssl, const struct keystore *store, struct errmsg
     return 0;
 }
 
-static int use_store(SSL_CTX *ssl, const struct tls_settings *s, const struct tls_store *from,
+static int use_store(struct tls_context *c, const struct tls_settings *s, const struct tls_store *from,
                      struct errmsg *msg)
 {
     if (slice_is_null(from->bytes))
@@ -137,7 +158,7 @@ static int use_store(SSL_CTX *ssl, const struct tls_settings *s, const struct tl
     struct keystore store;
     int err = keystore_parse(&in, &store, msg);
     if (!err)
-        err = in.wants_key ? use_identity(ssl, &store, msg) : use_anchors(ssl, &store, msg);
+        err = in.wants_key ? use_identity(c, &store, msg) : use_anchors(c->ssl, &store, msg);
     if (err)
         err_prefix(msg, "%s store %s", in.wants_key ? "key" : "trust",
                    from->location ? from->location : "given inline");
@@ -145,7 +166,7 @@ static int use_store(SSL_CTX *ssl, const struct tls_settings *s, const struct tl
     return err;
 }
 
-static int configure(SSL_CTX *ssl, const struct tls_settings *s, struct errmsg *msg)
+static int configure(struct tls_context *c, const struct tls_settings *s, struct errmsg *msg)
 {
     if (s->engine_class && strcmp(s->engine_class, DEFAULT_ENGINE) != 0)
         return err_set(msg, ERR_INVALID,
@@ -159,30 +180,29 @@ static int configure(SSL_CTX *ssl, const struct tls_settings *s, struct errmsg *
                        "ssl.client.auth needs a trust store: set ssl.truststore.location to the authority of "
                        "your clients. To accept the certificates of all public authorities, set it to the "
                        "system's bundle, such as /etc/ssl/certs/ca-certificates.crt");
-    set_options(ssl, s->client_auth);
-    if (slice_is_null(s->trust.bytes) && (s->use.dials || s->client_auth != TLS_AUTH_NONE))
-        (void)SSL_CTX_set_default_verify_paths(ssl);
-    int err = set_protocols(ssl, s, msg);
-    err = err ? err : use_store(ssl, s, &s->keys, msg);
-    return err ? err : use_store(ssl, s, &s->trust, msg);
+    set_options(c->ssl, s->client_auth);
+    c->trusts_system = slice_is_null(s->trust.bytes) && (s->use.dials || s->client_auth != TLS_AUTH_NONE);
+    if (c->trusts_system)
+        (void)SSL_CTX_set_default_verify_paths(c->ssl);
+    int err = set_protocols(c->ssl, s, msg);
+    c->dials_1_2 = slice_equal_str(slice_str(s->client_protocol), "TLSv1.2") &&
+                   SSL_CTX_get_min_proto_version(c->ssl) == TLS1_2_VERSION;
+    err = err ? err : use_store(c, s, &s->keys, msg);
+    return err ? err : use_store(c, s, &s->trust, msg);
 }
 
 int tls_context_create(const struct tls_settings *s, struct tls_context **out, struct errmsg *msg)
 {
-    SSL_CTX *ssl = SSL_CTX_new(TLS_method());
-    int err = ssl ? configure(ssl, s, msg)
-                  : err_set(msg, ERR_INVALID, "OpenSSL cannot start: %s", tls_failure(NULL));
-    if (err) {
-        SSL_CTX_free(ssl);
-        return err;
-    }
-    *out = mem_alloc(sizeof **out);
-    **out = (struct tls_context){.refs = 1,
-                                 .ssl = ssl,
-                                 .check_host = s->check_host,
-                                 .dials_1_2 = slice_equal_str(slice_str(s->client_protocol), "TLSv1.2") &&
-                                              SSL_CTX_get_min_proto_version(ssl) == TLS1_2_VERSION};
-    return 0;
+    struct tls_context *c = mem_alloc(sizeof *c);
+    *c = (struct tls_context){
+        .refs = 1, .ssl = SSL_CTX_new(TLS_method()), .outdated = INT64_MAX, .check_host = s->check_host};
+    int err = c->ssl ? configure(c, s, msg)
+                     : err_set(msg, ERR_INVALID, "OpenSSL cannot start: %s", tls_failure(NULL));
+    if (err)
+        tls_context_unref(c);
+    else
+        *out = c;
+    return err;
 }
 
 struct tls_context *tls_context_ref(struct tls_context *c)
@@ -207,6 +227,46 @@ X509 *tls_context_certificate(const struct tls_context *c)
 STACK_OF(X509) * tls_context_anchors(const struct tls_context *c)
 {
     return X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(c->ssl));
+}
+
+bool tls_context_is_outdated(const struct tls_context *c)
+{
+    return c->outdated / 1000 <= time(NULL);
+}
+
+static STACK_OF(X509) * sent_chain(const struct tls_context *c)
+{
+    STACK_OF(X509) *sent = NULL;
+    (void)SSL_CTX_get0_chain_certs(c->ssl, &sent);
+    return sent;
+}
+
+// A trust store may be only for the certificates of clients, who find the node's root in their system.
+void tls_context_find_authority(const struct tls_context *c, struct tls_authority *out)
+{
+    X509 *own = tls_context_certificate(c);
+    *out = (struct tls_authority){0};
+    if (!own || X509_self_signed(own, 1) == 1 ||
+        chain_find_authority(own, sent_chain(c), SSL_CTX_get_cert_store(c->ssl),
+                             c->trusts_system ? CHAIN_SYSTEM_STORE : CHAIN_TRUST_STORE, out) ||
+        c->trusts_system)
+        return;
+    X509_STORE *system = X509_STORE_new();
+    if (system && X509_STORE_set_default_paths(system))
+        (void)chain_find_authority(own, sent_chain(c), system, CHAIN_SYSTEM_STORE, out);
+    X509_STORE_free(system);
+}
+
+void tls_context_narrow_period(const struct tls_context *c, struct chain_period *period, time_ms now)
+{
+    STACK_OF(X509) *sent = sent_chain(c), *anchors = tls_context_anchors(c);
+    if (tls_context_certificate(c))
+        chain_narrow_period(period, tls_context_certificate(c), now);
+    for (int i = 0; i < sk_X509_num(sent); i++)
+        chain_narrow_period(period, sk_X509_value(sent, i), now);
+    for (int i = 0; i < sk_X509_num(anchors); i++)
+        chain_narrow_period(period, sk_X509_value(anchors, i), now);
+    sk_X509_pop_free(anchors, X509_free);
 }
 
 // ---- sessions

@@ -2,6 +2,7 @@
 # TLS without an event loop, shared by the server and the tools.
 tls_deps = [config_dep, base_dep, ssl_dep, crypto_dep, pcre2_dep]
 tls_lib = static_library('tls', files(
+    'chain.c',
     'checks.c',
     'context.c',
     'keystore.c',

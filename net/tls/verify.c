@@ -19,7 +19,7 @@ typedef const X509 checked_certificate;
 typedef X509 checked_certificate;
 #endif
 
-static bool is_in_trust_store(X509_STORE_CTX *check, const X509 *certificate)
+bool verify_is_in_trust_store(X509_STORE_CTX *check, const X509 *certificate)
 {
     STACK_OF(X509) *same = X509_STORE_CTX_get1_certs(check, X509_get_subject_name(certificate));
     bool found = false;
@@ -136,9 +136,9 @@ static bool java_accepts(X509_STORE_CTX *check)
     switch (X509_STORE_CTX_get_error(check)) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
     case X509_V_ERR_CERT_NOT_YET_VALID:
-        return is_in_trust_store(check, certificate);
+        return verify_is_in_trust_store(check, certificate);
     case X509_V_ERR_INVALID_PURPOSE: // whether an issuer is an authority has an error of its own
-        return X509_STORE_CTX_get_error_depth(check) > 0 || is_in_trust_store(check, certificate) ||
+        return X509_STORE_CTX_get_error_depth(check) > 0 || verify_is_in_trust_store(check, certificate) ||
                has_any_purpose(certificate);
     case X509_V_ERR_HOSTNAME_MISMATCH:
         return host && has_wildcard_for(X509_STORE_CTX_get0_cert(check), host);
@@ -160,7 +160,7 @@ static int verify_cb(X509_STORE_CTX *check, void *unused)
 {
     X509 *peer = X509_STORE_CTX_get0_cert(check);
     STACK_OF(X509) *itself = sk_X509_new_null();
-    if ((is_in_trust_store(check, peer) || is_signed_by_namesake(check, peer)) &&
+    if ((verify_is_in_trust_store(check, peer) || is_signed_by_namesake(check, peer)) &&
         sk_X509_push(itself, peer) > 0)
         X509_STORE_CTX_set0_trusted_stack(check, itself);
     X509_STORE_CTX_set_verify_cb(check, verdict_cb);

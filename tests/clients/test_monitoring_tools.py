@@ -101,6 +101,18 @@ def test_the_alerts_of_tiered_storage_fire_only_for_lasting_trouble(tmp_path):
 
 
 @needs('promtool')
+def test_an_expiring_authority_alerts_with_its_name(tmp_path):
+    series = {'kraft_tls_certificate_expiry_timestamp_seconds{listener="SSL"}': 300 * 86400,
+              'kraft_tls_authority_expiry_timestamp_seconds{listener="SSL",subject="CN=soon"}': 3 * 86400,
+              'kraft_tls_authority_expiry_timestamp_seconds{listener="HTTP",subject="CN=late"}': 30 * 86400}
+    test = {'interval': '1m', 'input_series': [{'series': name, 'values': f'{end}x60'} for name, end in series.items()],
+            'promql_expr_test': [{'expr': 'count by (subject) (ALERTS{alertname="KraftCertificateExpiring",alertstate="firing"})', 'eval_time': '60m',
+                                  'exp_samples': [{'labels': '{subject="CN=soon"}', 'value': 1}]}]}
+    (tmp_path / 'tests.yml').write_text(json.dumps({'rule_files': [str(FILES / 'alerts.yml')], 'tests': [test]}))
+    subprocess.run(['promtool', 'test', 'rules', tmp_path / 'tests.yml'], check=True)
+
+
+@needs('promtool')
 def test_a_time_lag_alerts_unless_the_group_keeps_up(tmp_path):
     series = {f'kraft_consumer_group_lag_seconds{{group="{group}",topic="t",partition="0"}}': '400x20' for group in ('hourly', 'slow', 'unknown')}
     series |= {f'kraft_consumer_group_keeping_up{{group="{group}",topic="t"}}': values for group, values in (('hourly', '1x20'), ('slow', '0x20'))}

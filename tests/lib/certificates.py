@@ -58,6 +58,12 @@ class Identity:
     def der(self):
         return ssl.PEM_cert_to_DER_cert(text(self.cert).split(ssl.PEM_FOOTER)[0] + ssl.PEM_FOOTER)
 
+    def store(self, *chain):
+        """A new key store with these certificates above its own, in place of the usual ones."""
+        path = pathlib.Path(f'{self.stem}-{secrets.token_hex(4)}.pem')
+        path.write_text(text(self.key) + ssl.DER_cert_to_PEM_cert(self.der) + text(*chain))
+        return str(path)
+
     def properties(self):
         return {'ssl.keystore.type': 'PEM', 'ssl.keystore.location': self.pem, **self.authority.properties()}
 
@@ -98,6 +104,16 @@ class Authority:
             install(made.cert, made.cert, self.cert)
         install(made.pem, made.key, made.cert)
         return made
+
+    def certify(self, seconds, issuer=None, starts_in=-365 * 86400):
+        """Another certificate for this authority's name and key, which ends in `seconds`. Returns its path."""
+        issuer, stem = issuer or self.parent or self, self.directory / str(next(self.numbers))
+        start, end = (time.strftime('%Y%m%d%H%M%SZ', time.gmtime(time.time() + offset)) for offset in (starts_in, seconds))
+        openssl('req', '-new', '-key', self.key, '-subj', f'/CN={self.directory.name}', '-addext', 'keyUsage=critical,keyCertSign',
+                '-addext', 'basicConstraints=critical,CA:TRUE', '-out', f'{stem}.csr')
+        openssl('ca', '-batch', '-notext', '-preserveDN', '-config', 'signing.cnf', *(['-selfsign'] if issuer is self else ['-cert', issuer.cert]),
+                '-keyfile', issuer.key, '-in', f'{stem}.csr', '-out', f'{stem}.crt', '-startdate', start, '-enddate', end, cwd=issuer.directory)
+        return f'{stem}.crt'
 
     def properties(self):
         return self.parent.properties() if self.parent else {'ssl.truststore.type': 'PEM', 'ssl.truststore.location': self.cert}

@@ -305,7 +305,7 @@ static int create(struct program *p, struct errmsg *msg)
     if (err != 0)
         return err;
     compare_dirs(p, false);
-    next_start_init(&p->next_start, &p->options, c, p->dirs);
+    next_start_init(&p->next_start, &p->options, c, p->dirs, certificates_period(p->tls));
     struct uuid *ids = mem_calloc(c->log_dirs_count + 1, sizeof *ids);
     for (uint32_t i = 0; i < c->log_dirs_count; i++)
         ids[i] = directory_id(p->dirs, c->log_dirs[i]);

@@ -2,10 +2,15 @@
 // Watches the configuration, the files that it names and meta.properties, and repeats the checks of a start.
 //
 // A check waits until two looks in a row find the same files, so one that is being written raises no alarm.
+//
+// The clock fails a start too, while the connections that are open hide it. So a check is repeated when the
+// clock passes a date of a certificate, in either direction, and regularly where the node logs in with a
+// token from a file.
 #include "tools/kraft-server/next_start.h"
 
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 
 #include "core/base/hash.h"
 #include "core/base/list.h"
@@ -14,6 +19,7 @@
 #include "core/base/path.h"
 #include "core/config/pools.h"
 #include "core/metadata/node_features.h"
+#include "core/security/scan.h"
 #include "tools/cli/load_config.h"
 #include "tools/kraft-server/permissions.h"
 #include "tools/kraft-server/start_checks.h"
@@ -49,12 +55,38 @@ static uint64_t add_directory(uint64_t print, const char *dir)
     return print;
 }
 
-static bool names_file(const struct config_entry *e)
+static bool key_ends_with(const struct config_entry *e, const char *suffix)
 {
-    static const char suffix[] = ".location";
-    size_t len = sizeof suffix - 1;
-    bool is_location = e->key.len > len && memcmp(e->key.data + e->key.len - len, suffix, len) == 0;
-    return e->value.len > 0 && (e->value.data[0] == '/' || is_location);
+    size_t len = strlen(suffix);
+    return e->key.len > len && memcmp(e->key.data + e->key.len - len, suffix, len) == 0;
+}
+
+// NULL if the value is no URL of a file.
+static const char *file_of_url(const struct config_entry *e)
+{
+    struct slice rest = e->value;
+    return scan_prefix(&rest, "file://") || scan_prefix(&rest, "file:") ? (const char *)rest.data : NULL;
+}
+
+// NULL if the value names none.
+static const char *file_of(const struct config_entry *e)
+{
+    bool is_path = e->value.len > 0 && (e->value.data[0] == '/' || key_ends_with(e, ".location"));
+    return is_path ? (const char *)e->value.data : file_of_url(e);
+}
+
+static bool has_token_file(const struct server_config *c)
+{
+    for (size_t i = 0; i < c->values.count; i++)
+        if (key_ends_with(c->values.items[i], ".token.endpoint.url") && file_of_url(c->values.items[i]))
+            return true;
+    return false;
+}
+
+static bool has_passed(struct chain_period period)
+{
+    time_ms now = (time_ms)time(NULL) * 1000;
+    return now < period.from || now >= period.until;
 }
 
 static uint64_t fingerprint(const struct next_start *n)
@@ -64,8 +96,8 @@ static uint64_t fingerprint(const struct next_start *n)
     for (uint32_t i = 0; i < n->dirs_count; i++)
         print = add_directory(print, n->dirs[i].path);
     for (size_t i = 0; i < c->values.count; i++)
-        if (names_file(c->values.items[i]))
-            print = add_path(print, (const char *)c->values.items[i]->value.data);
+        if (file_of(c->values.items[i]))
+            print = add_path(print, file_of(c->values.items[i]));
     return print;
 }
 
@@ -136,6 +168,7 @@ static int check_start(struct next_start *n, struct errmsg *msg)
     if (n->saved)
         server_config_free(n->saved);
     n->saved = NULL;
+    n->period = CHAIN_PERIOD_ALWAYS;
     int err = n->rereads ? load_config(o->properties, o->overrides, o->overrides_count,
                                        &(struct config_warn){ignore_warning, NULL}, &n->saved, msg)
                          : 0;
@@ -144,7 +177,7 @@ static int check_start(struct next_start *n, struct errmsg *msg)
         err = err_set(msg, ERR_INVALID,
                       "authorizer.class.name is gone: write it again, or with no value to turn ACLs off");
     if (err == 0)
-        err = start_check_secrets(c, NULL, msg);
+        err = start_check_secrets_now(c, &n->period, msg);
     if (err != 0 && strncmp(msg->text, o->properties, strlen(o->properties)) != 0)
         err_prefix(msg, "%s", o->properties);
     return err ? err : check_directories(n, c, msg);
@@ -155,15 +188,18 @@ static void look(struct node_job *job)
     struct next_start *n = LIST_ENTRY(job, struct next_start, job);
     uint64_t before = n->seen;
     n->seen = fingerprint(n);
-    bool retries = n->looks_to_retry > 0 && --n->looks_to_retry == 0;
-    bool was_failing = n->looks_to_retry > 0;
-    if (!retries && (n->seen == n->checked || (n->seen != before && !was_failing)))
+    n->looks_to_retry -= n->looks_to_retry > 0;
+    bool was_failing = n->failure.text[0] != 0; // only this thread writes it
+    bool retries =
+        n->looks_to_retry == 0 && (was_failing || has_token_file(n->saved ? n->saved : n->running));
+    bool is_due = n->seen != n->checked || retries || has_passed(n->period);
+    if (!is_due || (n->seen != before && !was_failing))
         return;
     struct errmsg failure = {""};
     if (check_start(n, &failure) == 0)
         failure.text[0] = 0;
     n->checked = n->seen;
-    n->looks_to_retry = failure.text[0] ? RETRY_LOOKS : 0;
+    n->looks_to_retry = RETRY_LOOKS;
     mutex_lock(&n->lock);
     n->failure = failure;
     mutex_unlock(&n->lock);
@@ -199,7 +235,7 @@ static void start_cb(struct node_task *task)
 }
 
 void next_start_init(struct next_start *n, const struct options *options, const struct server_config *running,
-                     const struct meta_dirs *dirs)
+                     const struct meta_dirs *dirs, struct chain_period period)
 {
     struct stat st;
     *n = (struct next_start){.check.fails = fails,
@@ -207,6 +243,7 @@ void next_start_init(struct next_start *n, const struct options *options, const 
                              .running = running,
                              .dirs = mem_dup(dirs->dirs, dirs->count * sizeof *dirs->dirs),
                              .dirs_count = dirs->count,
+                             .period = period,
                              .start.run = start_cb,
                              .timer.fire = timer_cb,
                              .rereads = strcmp(options->properties, "-") != 0 &&

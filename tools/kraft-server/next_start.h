@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// Finds out, whenever one of the files that a start reads has changed, whether the next start would fail.
+// Finds out, whenever the files that a start reads or their validity change, whether the next start would
+// fail.
 #ifndef KRAFT_TOOLS_SERVER_NEXT_START_H
 #define KRAFT_TOOLS_SERVER_NEXT_START_H
 
 #include "core/base/mutex.h"
 #include "core/base/node.h"
 #include "core/health/start_check.h"
+#include "net/tls/chain.h"
 #include "storage/format/meta_properties.h"
 #include "tools/kraft-server/options.h"
 
@@ -27,15 +29,16 @@ struct next_start {
     bool rereads;                // the configuration is a file, and no pipe
     struct server_config *saved; // what that file has now; NULL: `running`, or it is invalid
     uint64_t seen, checked;      // fingerprints of the files at the last look, and at the last check
-    unsigned looks_to_retry;     // after a failure, whose cause may be in another file
+    struct chain_period period;  // in which the last check holds for the certificates
+    unsigned looks_to_retry;     // counts after a failure, whose cause may be elsewhere, and for a token file
 
     struct mutex lock;
     struct errmsg failure; // under the lock; empty: none
 };
 
-// Before the server is created. `options` and `running` outlive it.
+// Before the server is created. `options` and `running` outlive it. `period` is that of its certificates.
 void next_start_init(struct next_start *n, const struct options *options, const struct server_config *running,
-                     const struct meta_dirs *dirs);
+                     const struct meta_dirs *dirs, struct chain_period period);
 void next_start_watch(struct next_start *n, struct node_loop *loop);
 void next_start_fini(struct next_start *n); // after the loops and pools have ended
 

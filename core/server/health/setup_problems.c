@@ -4,6 +4,14 @@
 
 #define EXPIRY_WARNING_MS (14LL * 86400 * 1000) // as in the alert KraftCertificateExpiring
 
+// PROBLEMS: none.
+static enum problem problem_of_date(time_ms expires, time_ms now)
+{
+    if (expires == 0 || expires - now >= EXPIRY_WARNING_MS)
+        return PROBLEMS;
+    return expires <= now ? PROBLEM_CERTIFICATE_EXPIRED : PROBLEM_CERTIFICATE_EXPIRING;
+}
+
 void problems_of_setup(struct problems *list, struct tls_provider *tls, struct start_check *start,
                        node_id self, time_ms now)
 {
@@ -14,9 +22,11 @@ void problems_of_setup(struct problems *list, struct tls_provider *tls, struct s
     for (unsigned i = 0; tls && tls->status(tls, i, &s); i++) {
         if (s.refused)
             problems_add(list, PROBLEM_KEY_STORE_REFUSED, OF_NODE(self), "listener %s", s.listener);
-        if (s.expires > 0 && s.expires <= now)
-            problems_add(list, PROBLEM_CERTIFICATE_EXPIRED, OF_NODE(self), "listener %s", s.listener);
-        else if (s.expires > 0 && s.expires - now < EXPIRY_WARNING_MS)
-            problems_add(list, PROBLEM_CERTIFICATE_EXPIRING, OF_NODE(self), "listener %s", s.listener);
+        enum problem own = problem_of_date(s.expires, now), above = problem_of_date(s.authority.expires, now);
+        if (own != PROBLEMS)
+            problems_add(list, own, OF_NODE(self), "listener %s", s.listener);
+        if (above != PROBLEMS)
+            problems_add(list, above, OF_NODE(self), "the authority \"%s\" in %s of listener %s",
+                         s.authority.subject, s.authority.store, s.listener);
     }
 }

@@ -21,6 +21,16 @@ def certificate_for_one_more_day(cluster, operator):
     certificates.install(store, renewed.pem)
 
 
+@case('certificate_expiring')
+def authority_for_one_more_day(cluster, operator):
+    authority = certificates.Authority(cluster.root)
+    trust = authority.certify(86400)
+    node = tls_node.prepare(cluster, {'secure': authority.issue('node').properties() | {'ssl.truststore.location': trust}}).start()
+    assert f'the authority "CN={authority.directory.name}" in the trust store' in operator.sees(node)
+    operator.follows()
+    certificates.install(trust, trust, authority.cert)
+
+
 @case('certificate_expired')
 def certificate_that_runs_out(cluster, operator):
     node, store, renewed = start(cluster, seconds=10)
