@@ -45,6 +45,7 @@ void group_list(struct shard *s, struct shard_call *call, const struct kp_list_g
                 struct kp_list_groups_response *out)
 {
     const struct hmap *groups = &group_shard_of(s)->groups;
+    authorize_note_listing(call->ctx, ACL_DESCRIBE, ACL_GROUP);
     bool sees_all = authorize_quiet(call->ctx, ACL_DESCRIBE, ACL_CLUSTER, ACL_CLUSTER_NAME);
     out->groups = ARENA_ARRAY(call->arena, out->groups, hmap_count(groups));
     size_t at = 0;

@@ -26,6 +26,15 @@ enum acl_operation {
     ACL_DESCRIBE_TOKENS = 14,
     ACL_TWO_PHASE_COMMIT = 15
 };
+#define ACL_NO_ALTERNATIVE ACL_OPERATION_UNKNOWN
+// Whether an ACL that allows `granted` also allows another operation.
+static inline bool acl_operation_implies(int granted, enum acl_operation operation)
+{
+    if (operation == ACL_DESCRIBE)
+        return granted == ACL_READ || granted == ACL_WRITE || granted == ACL_DELETE || granted == ACL_ALTER;
+    return operation == ACL_DESCRIBE_CONFIGS && granted == ACL_ALTER_CONFIGS;
+}
+
 enum acl_resource {
     ACL_RESOURCE_UNKNOWN = 0,
     ACL_RESOURCE_ANY = 1,

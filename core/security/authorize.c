@@ -1,18 +1,50 @@
 // SPDX-License-Identifier: Apache-2.0
-// Asks the authorizer, if there is one, and logs its decisions.
+// Asks the authorizer, if there is one, logs its decisions, and notes the rights that are used.
 #include "core/security/authorize.h"
 
 #include "core/security/audit.h"
 #include "core/security/authorizer.h"
+#include "core/security/used_rights.h"
+
+// No ACL takes a right from a super user.
+static void note_use(const struct request_context *ctx, const struct acl_need *need)
+{
+    struct authorizer *a = ctx->authorizer;
+    if (a->used && !ctx->super_user)
+        used_rights_note(a->used, ctx, need, ctx->received ? ctx->received : a->clock(a->node));
+}
+
+static bool check(const struct request_context *ctx, const struct acl_need *need)
+{
+    if (!authorizer_allows_alternative(ctx, need)) {
+        struct acl_decision decision = authorizer_decide_need(ctx, need);
+        audit_decision(ctx, need->operation, need->resource,
+                       need->scope == NEED_ANY ? SLICE_LIT("<any>") : need->name, &decision);
+        if (!decision.allowed)
+            return false;
+    }
+    note_use(ctx, need);
+    return true;
+}
 
 bool authorize(const struct request_context *ctx, enum acl_operation operation, enum acl_resource resource,
                struct slice name)
 {
-    if (!ctx->authorizer)
-        return true;
-    struct acl_decision decision = authorizer_decide(ctx, operation, resource, name);
-    audit_decision(ctx, operation, resource, name, &decision);
-    return decision.allowed;
+    return !ctx->authorizer || check(ctx, &(struct acl_need){operation, resource, .name = name});
+}
+
+bool authorize_either(const struct request_context *ctx, enum acl_operation on_cluster,
+                      enum acl_operation operation, enum acl_resource resource, struct slice name)
+{
+    return !ctx->authorizer ||
+           check(ctx, &(struct acl_need){operation, resource, name, NEED_NAMED, on_cluster});
+}
+
+void authorize_note_listing(const struct request_context *ctx, enum acl_operation on_cluster,
+                            enum acl_resource resource)
+{
+    if (ctx->authorizer)
+        note_use(ctx, &(struct acl_need){ACL_DESCRIBE, resource, SLICE_NULL, NEED_LISTING, on_cluster});
 }
 
 bool authorize_quiet(const struct request_context *ctx, enum acl_operation operation,
@@ -23,11 +55,8 @@ bool authorize_quiet(const struct request_context *ctx, enum acl_operation opera
 
 bool authorize_explicit(const struct request_context *ctx, enum acl_operation operation)
 {
-    if (!ctx || !ctx->authorizer)
-        return true;
-    struct acl_decision decision = authorizer_decide_explicit(ctx, operation);
-    audit_decision(ctx, operation, ACL_CLUSTER, ACL_CLUSTER_NAME, &decision);
-    return decision.allowed;
+    return !ctx || !ctx->authorizer ||
+           check(ctx, &(struct acl_need){operation, ACL_CLUSTER, ACL_CLUSTER_NAME, .scope = NEED_EXPLICIT});
 }
 
 bool authorize_explicit_quiet(const struct request_context *ctx, enum acl_operation operation)
@@ -43,20 +72,16 @@ struct slice authorize_explicit_advice(const char *deed, enum acl_operation oper
                                   deed, acl_code_name(ACL_FIELD_OPERATION, (int)operation)));
 }
 
-bool authorize_any(const struct request_context *ctx, enum acl_operation operation,
-                   enum acl_resource resource)
+bool authorize_any(const struct request_context *ctx, enum acl_operation on_cluster,
+                   enum acl_operation operation, enum acl_resource resource)
 {
-    if (!ctx->authorizer)
-        return true;
-    struct acl_decision decision = authorizer_decide_any(ctx, operation, resource);
-    audit_decision(ctx, operation, resource, SLICE_LIT("<any>"), &decision);
-    return decision.allowed;
+    return !ctx->authorizer ||
+           check(ctx, &(struct acl_need){operation, resource, SLICE_NULL, NEED_ANY, on_cluster});
 }
 
 bool authorize_topic_creation(const struct request_context *ctx, struct slice topic)
 {
-    return authorize_quiet(ctx, ACL_CREATE, ACL_CLUSTER, ACL_CLUSTER_NAME) ||
-           authorize(ctx, ACL_CREATE, ACL_TOPIC, topic);
+    return authorize_either(ctx, ACL_CREATE, ACL_CREATE, ACL_TOPIC, topic);
 }
 
 static int32_t operations_of(enum acl_resource resource)

@@ -70,14 +70,6 @@ static bool names_operation(const struct image_acl *acl, enum acl_operation oper
     return acl->operation == ACL_ALL || acl->operation == (int8_t)operation;
 }
 
-static bool implies_operation(const struct image_acl *acl, enum acl_operation operation)
-{
-    if (operation == ACL_DESCRIBE)
-        return acl->operation == ACL_READ || acl->operation == ACL_WRITE || acl->operation == ACL_DELETE ||
-               acl->operation == ACL_ALTER;
-    return operation == ACL_DESCRIBE_CONFIGS && acl->operation == ACL_ALTER_CONFIGS;
-}
-
 static void search_principal(struct search *s, struct acl_key key, struct acl_principal principal)
 {
     key.principal = principal;
@@ -90,7 +82,8 @@ static void search_principal(struct search *s, struct acl_key key, struct acl_pr
         bool allows = acl->permission == ACL_ALLOW;
         const struct image_acl **found = allows ? &s->allow : &s->deny;
         if (!*found &&
-            (names_operation(acl, s->operation) || (allows && implies_operation(acl, s->operation))) &&
+            (names_operation(acl, s->operation) ||
+             (allows && acl_operation_implies(acl->operation, s->operation))) &&
             acl_host_matches(acl->host, s->ctx->client_host))
             *found = acl;
     }
@@ -175,7 +168,8 @@ static bool is_overruled(struct search s, const struct image_acl *allow)
     return s.deny != NULL;
 }
 
-static const struct image_acl *find_effective_allow(struct search s, struct acl_principal principal)
+static const struct image_acl *find_effective_allow(struct search s, struct acl_principal principal,
+                                                    bool implied)
 {
     struct acl_key key = {.resource_type = (int8_t)s.resource, .principal = principal};
     const struct pmap *acls = acl_index_find(s.ctx->acls, &key);
@@ -184,22 +178,40 @@ static const struct image_acl *find_effective_allow(struct search s, struct acl_
     struct pmap_iter it;
     pmap_iter_init(&it, acls);
     for (const struct image_acl *acl; (acl = pmap_iter_next(&it)) != NULL;)
-        if (acl->permission == ACL_ALLOW && names_operation(acl, s.operation) &&
+        if (acl->permission == ACL_ALLOW &&
+            (names_operation(acl, s.operation) ||
+             (implied && acl_operation_implies(acl->operation, s.operation))) &&
             acl_host_matches(acl->host, s.ctx->client_host) && !is_overruled(s, acl))
             return acl;
     return NULL;
 }
 
-struct acl_decision authorizer_decide_any(const struct request_context *ctx, enum acl_operation operation,
-                                          enum acl_resource resource)
+static struct acl_decision decide_any(const struct request_context *ctx, const struct acl_need *need)
 {
     // Kafka tries this very name first, which settles super users and the default.
-    struct acl_decision first = authorizer_decide(ctx, operation, resource, SLICE_LIT("hardcode"));
+    struct acl_decision first =
+        authorizer_decide(ctx, need->operation, need->resource, SLICE_LIT("hardcode"));
     if (first.allowed || !ctx->acls)
         return first;
-    struct search s = {.ctx = ctx, .operation = operation, .resource = resource};
-    const struct image_acl *acl = find_effective_allow(s, principal_of(ctx));
+    struct search s = {.ctx = ctx, .operation = need->operation, .resource = need->resource};
+    bool implied = need->scope == NEED_LISTING;
+    const struct image_acl *acl = find_effective_allow(s, principal_of(ctx), implied);
     if (!acl)
-        acl = find_effective_allow(s, EVERYONE);
+        acl = find_effective_allow(s, EVERYONE, implied);
     return acl ? (struct acl_decision){true, RULE_MATCHING_ACL, acl} : first;
+}
+
+bool authorizer_allows_alternative(const struct request_context *ctx, const struct acl_need *need)
+{
+    return need->alternative != ACL_NO_ALTERNATIVE &&
+           authorizer_decide(ctx, need->alternative, ACL_CLUSTER, ACL_CLUSTER_NAME).allowed;
+}
+
+struct acl_decision authorizer_decide_need(const struct request_context *ctx, const struct acl_need *need)
+{
+    if (need->scope == NEED_ANY || need->scope == NEED_LISTING)
+        return decide_any(ctx, need);
+    if (need->scope == NEED_EXPLICIT)
+        return authorizer_decide_explicit(ctx, need->operation);
+    return authorizer_decide(ctx, need->operation, need->resource, need->name);
 }

@@ -17,14 +17,16 @@
 #define AUTHORIZER_LOG_LIMITS 251 // principals are spread over them, so that one cannot drown out all others
 
 struct node;
+struct used_rights;
 
 struct authorizer {
     struct slice super_users;            // super.users: principals separated by semicolons
     bool allow_if_no_acl;                // allow.everyone.if.no.acl.found
     struct slice own_user;               // this node's SASL name on controller listeners; may be null
     struct log_sink *log;                // NULL: decisions are not logged
-    mono_us (*clock)(struct node *node); // for the limits
+    mono_us (*clock)(struct node *node); // for the limits, and for `used`
     struct node *node;                   // for `clock`
+    struct used_rights *used;            // what it has allowed; NULL: that is not kept
     struct log_limit denials[AUTHORIZER_LOG_LIMITS];
 };
 
@@ -57,8 +59,24 @@ struct acl_decision authorizer_decide_explicit(const struct request_context *ctx
                                                enum acl_operation operation);
 // Whether the ACL allows or denies a right that can be used in that way.
 bool authorizer_acl_guards_secrets(const struct image_acl *acl);
-// Whether the operation is allowed on at least one resource of the type (KIP-679).
-struct acl_decision authorizer_decide_any(const struct request_context *ctx, enum acl_operation operation,
-                                          enum acl_resource resource);
+
+enum need_scope {
+    NEED_NAMED,    // the right on the named resource
+    NEED_ANY,      // the right on at least one resource of the type (KIP-679)
+    NEED_LISTING,  // the same, where an implied right counts too
+    NEED_EXPLICIT, // a right on the cluster, as for authorizer_decide_explicit
+};
+
+// All that a request needs in one place. It can be put again, to other ACLs.
+struct acl_need {
+    enum acl_operation operation;
+    enum acl_resource resource;
+    struct slice name;
+    enum need_scope scope;
+    enum acl_operation alternative; // a right on the cluster that will also do, or ACL_NO_ALTERNATIVE
+};
+// The need is met if either of these allows it.
+bool authorizer_allows_alternative(const struct request_context *ctx, const struct acl_need *need);
+struct acl_decision authorizer_decide_need(const struct request_context *ctx, const struct acl_need *need);
 
 #endif

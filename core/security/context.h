@@ -33,7 +33,9 @@ struct request_context {
     enum node_standing standing;   // asked only on a controller listener, and not of a forwarded request
     struct authorizer *authorizer; // NULL: everything is allowed
     const struct image *acls;      // lives as long as the request; NULL: only super users are allowed
-    const char *api_name;          // for the authorizer's log
+    const char *api_name;          // for the authorizer's log; static
+    struct slice client_id;        // for used_rights.h; may be cut short, or null
+    mono_us received;              // likewise; 0: not known
 };
 
 #endif

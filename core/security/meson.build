@@ -12,6 +12,7 @@ security_lib = static_library('security', files(
     'jwt.c',
     'kerberos.c',
     'kerberos_tickets.c',
+    'lost_rights.c',
     'oauth_client.c',
     'oauth_source.c',
     'oauth_validator.c',
@@ -24,6 +25,7 @@ security_lib = static_library('security', files(
     'scram.c',
     'scram_exchange.c',
     'settings_review.c',
+    'used_rights.c',
     'void_rules.c',
   ),
   include_directories: root_inc, dependencies: [base_dep, protocol_dep, metadata_dep, config_dep, crypto_dep, jansson_dep])

@@ -32,6 +32,7 @@
 #include "storage/dir/log_dir.h"
 #include "storage/dir/log_foreign.h"
 #include "storage/tier/store.h"
+#include "core/security/used_rights.h"
 
 #define BALANCE_GRACE_SECONDS 30 // a broker that crashes again and again gets no leaders back
 
@@ -610,5 +611,6 @@ void server_free(struct server *s)
     mem_free(s->advertised);
     mem_free(s->log_dir_ids);
     mem_free(s->cluster_id);
+    used_rights_free(s->authorizer.used);
     mem_free(s);
 }

@@ -5,6 +5,7 @@
 #include "core/metadata/acl_index.h"
 #include "core/security/delegation_token.h"
 #include "core/security/quota_usage.h"
+#include "core/security/used_rights.h"
 #include "core/server/api/security/access.h"
 #include "core/server/partition/image_configs.h"
 #include "core/server/server_priv.h"
@@ -27,6 +28,8 @@ void server_init_authorizer(struct server *s)
                                         .log = s->log,
                                         .clock = node_clock,
                                         .node = s->node};
+    if (s->config->authorizer)
+        s->authorizer.used = used_rights_create(node_clock(s->node));
     if (s->config->authorizer && s->config->super_users.len == 0)
         log_warn(s->log, "config",
                  "nodes may be unable to reach each other until their principals are super users",

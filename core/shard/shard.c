@@ -157,6 +157,7 @@ struct request_context shard_copy_context(const struct request_context *ctx, str
     copy.principal_name = arena_dup_slice(arena, ctx->principal_name);
     copy.client_host = arena_dup_slice(arena, ctx->client_host);
     copy.listener_name = arena_dup_slice(arena, ctx->listener_name);
+    copy.client_id = arena_dup_slice(arena, ctx->client_id);
     if (ctx->forwarded)
         copy.forwarder = arena_dup_slice(arena, ctx->forwarder);
     return copy;

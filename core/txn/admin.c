@@ -24,6 +24,7 @@ void txn_list(struct shard *s, struct shard_call *call, const struct txn_filter 
               struct kp_list_transactions_response *out)
 {
     const struct hmap *txns = &txn_shard_of(s)->txns;
+    authorize_note_listing(call->ctx, ACL_NO_ALTERNATIVE, ACL_TRANSACTIONAL_ID);
     out->transaction_states = arena_alloc(call->arena, hmap_count(txns) * sizeof *out->transaction_states);
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(txns, &at));) {

@@ -170,8 +170,7 @@ static bool is_under_way(struct controller *c, const struct event *e)
 // Erasing needs the right that the event itself needed.
 static struct refusal accept_event(struct controller *c, const struct event *e, struct record_list *records)
 {
-    if (c->caller && !authorize_quiet(c->caller, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME) &&
-        !authorize(c->caller, ACL_DELETE, resource_of(e), e->subject))
+    if (c->caller && !authorize_either(c->caller, ACL_ALTER, ACL_DELETE, resource_of(e), e->subject))
         return controller__refuse(
             c, resource_of(e) == ACL_GROUP ? KE_GROUP_AUTHORIZATION_FAILED : KE_TOPIC_AUTHORIZATION_FAILED,
             "Accepting this entry needs DELETE on '%.*s', or ALTER on the cluster.", SLICE_ARG(e->subject));

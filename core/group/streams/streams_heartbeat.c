@@ -329,10 +329,8 @@ static struct kp_create_topics_request_creatable_topic to_create(const struct to
 static void plan_creation(struct streams_group *c, struct shard_call *call, struct streams_creation *out)
 {
     const struct topology *t = c->topology;
-    bool may_create_all = authorize_quiet(call->ctx, ACL_CREATE, ACL_CLUSTER, ACL_CLUSTER_NAME);
-    for (const struct topology_topic *topic = t->topics;
-         !may_create_all && topic < t->topics + t->topics_count; topic++) {
-        if (topology_must_create(topic) && !authorize(call->ctx, ACL_CREATE, ACL_TOPIC, topic->name)) {
+    for (const struct topology_topic *topic = t->topics; topic < t->topics + t->topics_count; topic++) {
+        if (topology_must_create(topic) && !authorize_topic_creation(call->ctx, topic->name)) {
             *out->status_detail =
                 slice_str(arena_printf(call->arena, "%s The member needs the right to create " SLICE_FMT ".",
                                        t->detail.text, SLICE_ARG(topic->name)));

@@ -106,6 +106,7 @@ schema_files = files(
   'kraft/describe_history.schema',
   'kraft/describe_login.schema',
   'kraft/describe_losses.schema',
+  'kraft/describe_lost_rights.schema',
   'kraft/describe_restores.schema',
   'kraft/describe_mirrors.schema',
   'kraft/describe_problems.schema',

@@ -83,6 +83,7 @@ API(DESCRIBE_HISTORY, api_describe_history_on_broker, api_describe_history, PER_
 API(DESCRIBE_LOGIN, api_describe_login, api_describe_login, OPEN)
 API(DESCRIBE_LOG_DIRS, api_describe_log_dirs, NONE, CLUSTER(DESCRIBE))
 API(DESCRIBE_LOSSES, forward_handler, api_describe_losses, CLUSTER(DESCRIBE))
+API(DESCRIBE_LOST_RIGHTS, api_describe_lost_rights, api_describe_lost_rights, PER_RESOURCE)
 API(DESCRIBE_RESTORES, forward_handler, api_describe_restores, CLUSTER(DESCRIBE))
 API(DESCRIBE_MIRRORS, api_describe_mirrors, NONE, CLUSTER(DESCRIBE))
 API(DESCRIBE_MOVE_PLAN, forward_handler, api_describe_move_plan, CLUSTER(DESCRIBE))

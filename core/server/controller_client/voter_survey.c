@@ -25,6 +25,7 @@ struct probe {
 struct voter_survey {
     struct voter_directory *directory; // counts it
     struct node_loop *loop;            // where everything happens
+    struct voter_question question;    // without `take`: the voters are asked who they are
     voter_survey_cb done;              // gets the report
     void *data;                        // its argument
     struct node_timer timer;           // ends the survey
@@ -75,12 +76,11 @@ static void line_ready(struct peer_line *l)
 {
     struct probe *p = LIST_ENTRY(l, struct probe, line);
     p->state->error = NULL;
-    if (peer_line_version(l, KP_API_DESCRIBE_VOTERS, 0, 0) < 0) {
+    const struct voter_question *q = &p->survey->question;
+    if (peer_line_version(l, q->api, 0, 0) < 0)
         end_probe(p);
-        return;
-    }
-    peer_line_call(l, KP_API_DESCRIBE_VOTERS, 0, &(struct kp_describe_voters_request){.self_only = true},
-                   take_response);
+    else
+        peer_line_call(l, q->api, 0, q->request, take_response);
 }
 
 static void take_answer(struct probe *p, const struct kp_describe_voters_response *answer)
@@ -110,7 +110,9 @@ static int take_response(struct peer_line *l, const void *message)
 {
     struct probe *p = LIST_ENTRY(l, struct probe, line);
     const struct kp_describe_voters_response *answer = message;
-    if (answer->voters_count == 1)
+    if (p->survey->question.take)
+        p->survey->question.take(p->survey->data, p->state->id, message);
+    else if (answer->voters_count == 1)
         take_answer(p, answer);
     end_probe(p);
     return 0;
@@ -136,12 +138,29 @@ static int by_node_id(const void *a, const void *b)
 struct voter_survey *voter_survey_start(struct voter_directory *directory, struct node_loop *loop,
                                         voter_survey_cb done, void *data)
 {
+    static const struct kp_describe_voters_request request = {.self_only = true};
+    const struct voter_question who = {
+        .api = KP_API_DESCRIBE_VOTERS, .request = &request, .response_bytes_max = RESPONSE_BYTES_MAX};
+    return voter_survey_ask(directory, loop, &who, done, data);
+}
+
+struct voter_survey *voter_survey_ask(struct voter_directory *directory, struct node_loop *loop,
+                                      const struct voter_question *question, voter_survey_cb done, void *data)
+{
     static const struct peer_line_ops ops = {.ready = line_ready, .lost = line_lost};
     struct voter_survey *s = mem_alloc(sizeof *s);
-    *s = (struct voter_survey){
-        .directory = directory, .loop = loop, .done = done, .data = data, .timer.fire = timer_cb};
+    *s = (struct voter_survey){.directory = directory,
+                               .loop = loop,
+                               .question = *question,
+                               .done = done,
+                               .data = data,
+                               .timer.fire = timer_cb};
     atomic_fetch_add(&directory->surveys, 1);
-    s->known = voter_directory_get(directory, &s->pending);
+    unsigned count;
+    s->known = voter_directory_get(directory, &count);
+    for (unsigned i = 0; i < count; i++)
+        if (!question->wants || question->wants(data, s->known[i].at.id))
+            s->known[s->pending++] = s->known[i];
     qsort(s->known, s->pending, sizeof *s->known, by_node_id);
     s->states = mem_calloc(s->pending + 1, sizeof *s->states);
     s->probes = mem_calloc(s->pending + 1, sizeof *s->probes);
@@ -155,12 +174,13 @@ struct voter_survey *voter_survey_start(struct voter_directory *directory, struc
                                             .error = "no answer in time",
                                             .log_end_offset = -1};
         s->probes[i] = (struct probe){.survey = s, .state = &s->states[i]};
-        peer_line_init(&s->probes[i].line, &(struct peer_line_opts){.loop = loop,
-                                                                    .ops = &ops,
-                                                                    .client_id = "kraft-voter-survey",
-                                                                    .connect_timeout_ms = VOTER_SURVEY_MS,
-                                                                    .frame_bytes_max = RESPONSE_BYTES_MAX,
-                                                                    .security = directory->security});
+        peer_line_init(&s->probes[i].line,
+                       &(struct peer_line_opts){.loop = loop,
+                                                .ops = &ops,
+                                                .client_id = "kraft-voter-survey",
+                                                .connect_timeout_ms = VOTER_SURVEY_MS,
+                                                .frame_bytes_max = question->response_bytes_max,
+                                                .security = directory->security});
         peer_line_dial(&s->probes[i].line, v->at.host, v->at.port);
     }
     node_timer_start(loop, &s->timer, s->pending > 0 ? VOTER_SURVEY_MS : 0);

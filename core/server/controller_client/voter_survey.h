@@ -35,6 +35,18 @@ typedef void (*voter_survey_cb)(void *data, const struct voter_report *report);
 
 struct voter_survey *voter_survey_start(struct voter_directory *directory, struct node_loop *loop,
                                         voter_survey_cb done, void *data);
+
+// A request of version 0 that a survey sends instead of its own. The functions get the survey's `data`.
+struct voter_question {
+    int16_t api;
+    const void *request; // kept until the survey ends
+    uint32_t response_bytes_max;
+    bool (*wants)(void *data, node_id voter);                      // the others are left out
+    void (*take)(void *data, node_id voter, const void *response); // which is valid during the call
+};
+struct voter_survey *voter_survey_ask(struct voter_directory *directory, struct node_loop *loop,
+                                      const struct voter_question *question, voter_survey_cb done,
+                                      void *data);
 void voter_survey_cancel(struct voter_survey *s); // before `done`, which is then not called
 
 #endif

@@ -173,9 +173,8 @@ static void describe_controllers(struct request *rq, const struct image *image,
 // is enough, as it is for their other requests.
 static bool may_describe_controllers(const struct request *rq)
 {
-    return (rq->version == 1 &&
-            authorize_quiet(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME)) ||
-           authorize(rq->ctx, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME);
+    return authorize_either(rq->ctx, rq->version == 1 ? ACL_CLUSTER_ACTION : ACL_NO_ALTERNATIVE, ACL_ALTER,
+                            ACL_CLUSTER, ACL_CLUSTER_NAME);
 }
 
 void api_describe_cluster(struct request *rq)

@@ -15,9 +15,11 @@ static void answer(struct request *rq, struct slice topic,
 {
     kp_offset_for_leader_epoch_response_epoch_end_offset_init(a);
     a->partition = in->partition;
-    struct partition *p = authorize_quiet(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME)
-                              ? partition_lookup_authorized(rq, topic, in->partition, &a->error_code)
-                              : partition_lookup(rq, topic, in->partition, ACL_DESCRIBE, &a->error_code);
+    if (!authorize_either(rq->ctx, ACL_CLUSTER_ACTION, ACL_DESCRIBE, ACL_TOPIC, topic)) {
+        a->error_code = KE_TOPIC_AUTHORIZATION_FAILED;
+        return;
+    }
+    struct partition *p = partition_lookup_authorized(rq, topic, in->partition, &a->error_code);
     if (p == NULL) {
         return;
     }

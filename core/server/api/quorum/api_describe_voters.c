@@ -87,7 +87,8 @@ void api_describe_voters(struct request *rq)
         return;
     bool self_only = in->self_only && rq->listener->controller;
     bool from_node = self_only && authorize_quiet(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
-    if (!from_node && !authorize(rq->ctx, ACL_DESCRIBE, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
+    if (!authorize_either(rq->ctx, self_only ? ACL_CLUSTER_ACTION : ACL_NO_ALTERNATIVE, ACL_DESCRIBE,
+                          ACL_CLUSTER, ACL_CLUSTER_NAME)) {
         refuse(rq, KE_CLUSTER_AUTHORIZATION_FAILED, "DescribeVoters needs DESCRIBE on the cluster.");
     } else if (self_only) {
         describe_self(rq, from_node ? in->standing : SLICE_NULL);

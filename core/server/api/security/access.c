@@ -7,6 +7,7 @@
 #include "core/security/authorizer.h"
 #include "core/server/active/controller_node.h"
 #include "core/server/controller_client/forward.h"
+#include "core/server/request/client_usage.h"
 
 static void deny_whole_request(struct request *rq)
 {
@@ -53,6 +54,10 @@ static void attach_acls(struct request *rq)
     request_hold_acls(rq, acls);
     struct request_context *ctx = request_keep_context(rq);
     ctx->api_name = rq->api->schema->name;
+    ctx->received = node_now(rq->loop->loop);
+    struct slice id = rq->client_id;
+    id.len = id.len < USAGE_NAME_BYTES_MAX ? id.len : USAGE_NAME_BYTES_MAX;
+    ctx->client_id = arena_dup_slice(&rq->arena, id);
     if (l->controller)
         access_attach_on_controller(l->authorizer, l->controller_node, acls, ctx);
     else

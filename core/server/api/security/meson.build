@@ -10,6 +10,7 @@ server_sources += files(
   'api_describe_client_quotas.c',
   'api_describe_delegation_token.c',
   'api_describe_login.c',
+  'api_describe_lost_rights.c',
   'api_describe_user_scram_credentials.c',
   'api_expire_delegation_token.c',
   'api_renew_delegation_token.c',

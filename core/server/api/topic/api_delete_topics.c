@@ -20,15 +20,13 @@ static bool may_delete(struct controller_op *op, const struct image *image, stru
                        struct kp_delete_topics_response *refused)
 {
     const struct request_context *ctx = op->rq->ctx;
-    if (authorize_quiet(ctx, ACL_DELETE, ACL_CLUSTER, ACL_CLUSTER_NAME))
-        return true;
     bool by_id = slice_is_null(name);
     const struct image_topic *t = by_id ? image_topic(image, id) : image_topic_named(image, name);
     if (by_id && !t) // the decider reports the unknown id
         return true;
     struct slice known = by_id ? topic_name(t) : name;
-    if ((by_id || authorize(ctx, ACL_DESCRIBE, ACL_TOPIC, name)) &&
-        (!t || authorize(ctx, ACL_DELETE, ACL_TOPIC, known)))
+    if ((by_id || authorize_either(ctx, ACL_DELETE, ACL_DESCRIBE, ACL_TOPIC, name)) &&
+        (!t || authorize_either(ctx, ACL_DELETE, ACL_DELETE, ACL_TOPIC, known)))
         return true;
     if (by_id && authorize_quiet(ctx, ACL_DESCRIBE, ACL_TOPIC, known))
         name = arena_dup_slice(op->arena, known);

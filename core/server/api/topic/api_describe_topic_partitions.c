@@ -30,6 +30,7 @@ static struct slice *list_names(struct request *rq, const struct kp_describe_top
             names[n++] = in->topics[i].name;
         }
     } else {
+        authorize_note_listing(rq->ctx, ACL_NO_ALTERNATIVE, ACL_TOPIC);
         names = arena_alloc(&rq->arena, (size_t)image_topic_count(image) * sizeof *names);
         for (const struct image_topic *t = image_topic_next(image, NULL); t != NULL;
              t = image_topic_next(image, t)) {

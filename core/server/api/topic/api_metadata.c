@@ -152,6 +152,7 @@ static void answer_topic(struct request *rq, const struct metadata_op *op, const
 
 static void answer_all(struct request *rq, struct metadata_op *op, const struct image *image)
 {
+    authorize_note_listing(rq->ctx, ACL_NO_ALTERNATIVE, ACL_TOPIC);
     op->out.topics = arena_alloc(&rq->arena, (size_t)image_topic_count(image) * sizeof *op->out.topics);
     for (const struct image_topic *t = image_topic_next(image, NULL); t != NULL;
          t = image_topic_next(image, t)) {

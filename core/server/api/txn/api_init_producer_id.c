@@ -52,8 +52,7 @@ static const struct coordinator_op op = {.writes = true, .run = run, .reply = re
 static int16_t check(struct request *rq, const struct kp_init_producer_id_request *in)
 {
     if (slice_is_null(in->transactional_id)) {
-        if (!authorize_quiet(rq->ctx, ACL_IDEMPOTENT_WRITE, ACL_CLUSTER, ACL_CLUSTER_NAME) &&
-            !authorize_any(rq->ctx, ACL_WRITE, ACL_TOPIC)) {
+        if (!authorize_any(rq->ctx, ACL_IDEMPOTENT_WRITE, ACL_WRITE, ACL_TOPIC)) {
             return KE_CLUSTER_AUTHORIZATION_FAILED;
         }
     } else if (!authorize(rq->ctx, ACL_WRITE, ACL_TRANSACTIONAL_ID, in->transactional_id)) {

@@ -123,8 +123,7 @@ void api_write_txn_markers(struct request *rq)
         parts += 1 + count_partitions(&in->markers[i]);
     if (!request_has_room(rq, parts, MARKER_PART_BYTES))
         return;
-    bool allowed = authorize_quiet(rq->ctx, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME) ||
-                   authorize(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
+    bool allowed = authorize_either(rq->ctx, ACL_ALTER, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
     if (allowed)
         audit(rq, in);
     struct writes *all =

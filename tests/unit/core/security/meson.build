@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-groups = ['authorizer', 'principal', 'quota', 'sasl', 'scram', 'void_rules']
+groups = ['authorizer', 'lost_rights', 'principal', 'quota', 'sasl', 'scram', 'void_rules']
 sources = []
 foreach group : groups
   sources += f'test_@group@.c'

@@ -132,7 +132,7 @@ static void only_super_users_pass_before_the_acls_are_loaded(void **state)
     for (int i = 0; i < 5; i++) {
         struct request_context ctx = caller(&a, NULL, slice_str(principals[i]), SLICE_LIT("::1"));
         assert_int_equal(authorize(&ctx, ACL_READ, ACL_TOPIC, SLICE_LIT("t")), i < 2);
-        assert_int_equal(authorize_any(&ctx, ACL_WRITE, ACL_TOPIC), i < 2);
+        assert_int_equal(authorize_any(&ctx, ACL_NO_ALTERNATIVE, ACL_WRITE, ACL_TOPIC), i < 2);
     }
 }
 
@@ -231,12 +231,14 @@ static int count_differences(struct authorizer *a, const struct image *image, co
         enum acl_operation operation = (enum acl_operation)code_at(q, 2, ACL_FIELD_OPERATION);
         enum acl_resource resource = (enum acl_resource)code_at(q, 3, ACL_FIELD_RESOURCE);
         struct slice name = text_at(q, 4);
-        bool allowed = slice_is_null(name) ? authorize_any(&ctx, operation, resource)
+        bool allowed = slice_is_null(name) ? authorize_any(&ctx, ACL_NO_ALTERNATIVE, operation, resource)
                                            : authorize(&ctx, operation, resource, name);
         bool expected = json_is_true(json_array_get(q, json_array_size(q) - 1));
         if (resource == ACL_USER || resource == ACL_DELEGATION_TOKEN) { // here only Kafka's default allows
-            struct acl_decision d = slice_is_null(name) ? authorizer_decide_any(&ctx, operation, resource)
-                                                        : authorizer_decide(&ctx, operation, resource, name);
+            struct acl_decision d =
+                slice_is_null(name)
+                    ? authorizer_decide_need(&ctx, &(struct acl_need){operation, resource, .scope = NEED_ANY})
+                    : authorizer_decide(&ctx, operation, resource, name);
             assert_int_not_equal(d.rule, RULE_DEFAULT_ALLOW);
             allowed = allowed || d.rule == RULE_NEEDS_GRANT;
         }
