@@ -502,6 +502,8 @@ static void assess(struct answer *a)
                           c->subject.len > 0 ? " of " : "",
                           SLICE_ARG(c->subject.len > 0 ? c->subject : SLICE_LIT("")));
         acl_removal_describe(&c->acls, &a->text);
+        acl_denials_describe(&c->denials, &a->text);
+        a->lost.partial = acl_denials_are_partial(&c->denials);
         break;
     case IMPACT_SET_ASIDE:
         a->lost.bytes = c->amount > 0 ? (double)c->amount : 0;
@@ -604,6 +606,9 @@ json_t *impact_assess(const struct impact_change *change)
         json_object_update_new(json, undo_outlook(change, a.only_stops));
     if (json && a.lost.records > 0 && impact_wants_segments(change))
         freed_space_describe(change, json);
+    if (json && change->kind == IMPACT_ACLS)
+        json_object_set_new(json, "denied",
+                            change->denials.rows ? json_incref(change->denials.rows) : json_array());
     if (a.stopped > 0)
         json_object_set_new(json, "stopped", json_integer(a.stopped));
     if (readers)

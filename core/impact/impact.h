@@ -10,6 +10,7 @@
 
 #include "core/base/types.h"
 #include "core/config/cleanup_change.h"
+#include "core/impact/acl_denials.h"
 #include "core/impact/acl_removal.h"
 
 #define IMPACT_UNKNOWN INT64_MIN
@@ -25,7 +26,7 @@ enum impact_kind {
     IMPACT_OFFSETS,  // a group's offsets are deleted
     IMPACT_DELETE_GROUP,
     IMPACT_LOGIN,        // a user's credential is deleted
-    IMPACT_ACLS,         // are removed
+    IMPACT_ACLS,         // are added or removed; `amount` counts the latter
     IMPACT_QUOTAS,       // are removed
     IMPACT_SET_ASIDE,    // a cutoff file or a stray directory is removed
     IMPACT_ACCEPT,       // an entry of the history is accepted
@@ -106,6 +107,7 @@ struct impact_change {
     int64_t amount;
     const char *mechanism;               // for IMPACT_LOGIN
     struct acl_removal acls;             // for IMPACT_ACLS
+    struct acl_denials denials;          // likewise
     struct impact_cutoffs cutoffs;       // for IMPACT_CUTOFF_LIMIT
     struct impact_readers readers;       // if impact_wants_readers
     struct impact_space space;           // if impact_wants_segments
@@ -140,7 +142,7 @@ bool impact_wants_undo(const struct impact_change *change);
 // and `readers_partial`. `undo_ms` is for how long it can be undone: 0 not at all, and null if that is not
 // known. If a topic or a group loses something, `undo` says the same in a sentence. If records go, `space` is
 // a sentence about the disks, and `freed_bytes` and `kept_bytes` are its numbers where brokers have told
-// their segments.
+// their segments. A change of ACLs has the rows of acl_denials in `denied`.
 json_t *impact_assess(const struct impact_change *change);
 
 #endif

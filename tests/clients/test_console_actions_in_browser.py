@@ -310,6 +310,22 @@ def test_logins_and_acls(cluster, background):
         assert page.errors() == []
 
 
+def test_the_edit_of_an_acl_names_the_client_that_it_cuts_off(cluster, background):
+    node = start_with_logins(cluster)
+    guarded.acls(node, 'add', '--principal', 'User:bob', '--operation', 'read', '--group', '<b>g')
+    with guarded.Connection(node.ports['USERS'], 'bob') as bob:
+        until('the right', lambda: bob.ask('Heartbeat', 4, {'groupId': '<b>g'})['errorCode'] not in guarded.DENIALS)
+    with Console(background, node) as page:
+        page.visit('acls')
+        page.open('Log in', 'header')
+        page.type(f'root\tpassword{ENTER}')
+        until('the ACL', lambda: 'User:bob' in page.texts('#table-acls td'))
+        page.open('Edit')
+        page.enter('[name=operation]', 'DESCRIBE')
+        until('the client', lambda: 'User:bob at 127.0.0.1 (test) loses read on the group <b>g.' in page.texts('dialog .outlook p'))
+        assert page.errors() == []
+
+
 def test_records_are_sent_and_edited_by_their_schema(cluster, background):
     with Registry() as registry:
         node = monitoring.single(cluster, {**viewing.ACTIONS_ON, 'kraft.schema.registry.url': registry.url})

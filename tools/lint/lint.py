@@ -37,7 +37,7 @@ ROOMS = {
     'core/metadata': (core('protocol', 'record', 'config', 'base'), []),
     'core/security': (core('metadata', 'protocol', 'record', 'config', 'base'), ['openssl/', 'jansson.h']),
     'core/planner': (core('base'), []),
-    'core/impact': (core('metadata', 'config', 'base'), ['jansson.h']),
+    'core/impact': (core('security', 'metadata', 'protocol', 'config', 'base'), ['jansson.h']),
     'core/controller': (core('planner', *DECIDERS), []),
     'core/autopilot': (core('controller', 'planner', *DECIDERS), []),
     'core/health': (core('controller', 'planner', *DECIDERS), []),

@@ -27,7 +27,18 @@ function wholeNumber(input, label, min = 1) {
 const option = (name, value) => value !== undefined && [`--${name}`, value];
 
 // The node says in a dry run what an action destroys.
-const showImpact = ({destroys}) => destroys.map(({text, undo, space}) => notice('warning', visible([text, undo, space].filter(Boolean).join(' '))));
+const showImpact = ({destroys}) => destroys.flatMap(({text, undo, space, denied = []}) =>
+  [notice('warning', visible([text, undo, space].filter(Boolean).join(' '))), ...showDenied(denied)]);
+
+const DENIED_SHOWN = 10;
+
+function showDenied(rows) {
+  const resource = ({resource_type: type, name, hidden}) => type === 'CLUSTER' ? ['the cluster']
+    : name === null ? [hidden ? `a ${word(type)} that you may not describe` : `every ${word(type)}`] : [`the ${word(type)} `, quotedName(name)];
+  const shown = rows.slice(0, DENIED_SHOWN).map(row => el('p', {}, quotedName(row.principal), ` at ${row.host}`,
+    ...row.client_ids.length ? [' (', el('bdi', {}, visible(row.client_ids.join(', '))), ')'] : [], ` loses ${word(row.operation)} on `, ...resource(row), '.'));
+  return rows.length > DENIED_SHOWN ? [...shown, el('p', {}, `The command with --dry-run lists ${count(rows.length - DENIED_SHOWN)} more.`)] : shown;
+}
 
 // ---- topics
 
@@ -288,7 +299,7 @@ async function editAcl(old) {
   type.oninput = () => operation.replaceChildren(...operationsOf(type.value).map(value => el('option', {value}, word(value))));
   const dialog = new ActionDialog({
     title: old ? 'Edit the ACL' : 'Add an ACL', verb: old ? 'Replace' : 'Add',
-    preview: ({warnings}) => warnings.map(warning => notice('warning', visible(warning))),
+    preview: result => [...result.warnings.map(warning => notice('warning', visible(warning))), ...showImpact(result)],
     body: [fieldRow(labelled('Principal', textInput('principal', {value: start.principal})), labelled('From the address', textInput('host', {value: start.host}))),
       fieldRow(labelled('Permission', words('permission', ['ALLOW', 'DENY'])), labelled('Operation', operation), labelled('On', type)), place],
     plan(fields) {
@@ -298,6 +309,7 @@ async function editAcl(old) {
       if (old && sameAcl(acl, old)) throw new Incomplete('Nothing is changed yet.');
       return {
         actions: [{action: 'add_acl', ...acl}, ...old ? [{action: 'remove_acl', ...old}] : []],
+        trial: old && {action: 'add_acl', ...acl, replaces: old},
         command: aclCommand('add', acl) + (old ? ` && ${aclCommand('remove', old)}` : ''),
         warning: acl.permission === 'DENY' && 'A denial takes effect at once and overrides every ACL that allows it.',
       };

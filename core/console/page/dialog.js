@@ -69,8 +69,8 @@ const previewTable = (columns, rows) => fill(sortableTable(columns, rows), {clas
 // What the viewer has entered cannot be sent yet.
 class Incomplete extends Error {}
 
-// `plan(fields)` returns {actions, command, warning}, or throws Incomplete. `preview(result)` shows a dry run, which
-// must succeed first. `confirm` is a name that the viewer has to type. `done(result, fields)` follows a success.
+// `plan(fields)` returns {actions, command, warning, trial}, or throws Incomplete. `preview(result)` shows a dry run of `trial`, or else
+// of the first action, which must succeed first. `confirm` is a name that the viewer has to type. `done(result, fields)` follows a success.
 class ActionDialog {
   constructor({title, body, verb, danger = false, confirm, plan, preview, done}) {
     Object.assign(this, {danger, confirm, plan, preview, done, planned: null, ready: false, busy: false});
@@ -134,7 +134,7 @@ class ActionDialog {
   }
 
   async tryOut(planned) {
-    const [result, error] = await act({...planned.actions[0], dry_run: true}).then(answer => [answer], failure => [null, failure]);
+    const [result, error] = await act({...planned.trial ?? planned.actions[0], dry_run: true}).then(answer => [answer], failure => [null, failure]);
     if (planned !== this.planned) return;
     this.outlook.replaceChildren(...error ? [] : this.preview(result));
     if (planned.warning) this.outlook.append(notice('warning', planned.warning));

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import examples
 import group_wire
+import guarded
 import kraft
 import pytest
 import share_wire
@@ -122,18 +123,34 @@ def test_apply(site):
         page.until('--check', status=4)
 
 
-def test_users_acls_and_quotas(site):
+def test_users_and_quotas(site):
     site.start(1, AUTHORIZER)
     with site.page('authentication') as page:
         (page.folder / 'alice.txt').write_text('alice-secret\n')
         page.run('users set')
         page.until('users list')
-    with site.page('authorization') as page:
-        page.run('User:shop', 'User:billing', 'User:etl', 'User:etl')
-        page.until('acls explain')
     with site.page('quotas') as page:
         page.run('quotas set', 'quotas set')
         page.until('quotas list')
+
+
+def test_acls(cluster):
+    node = guarded.Node(cluster, ['shop', 'billing'], {'allow.everyone.if.no.acl.found': 'true'})
+    node.create_topic('orders')
+    node.create_group('billing', 'orders')
+
+    def kcat(user, client_id, *args):
+        login = ['-Xsecurity.protocol=SASL_PLAINTEXT', '-Xsasl.mechanism=PLAIN', f'-Xsasl.username={user}', '-Xsasl.password=password']
+        subprocess.run(['kcat', '-b', f'{kraft.HOST}:{node.ports["broker"]}', *login, f'-Xclient.id={client_id}', *args], input=b'order\n',
+                       capture_output=True, timeout=examples.PATIENCE, check=True)
+    kcat('shop', 'checkout', '-P', '-t', 'orders')
+    kcat('billing', 'invoices', '-G', 'billing', '-e', 'orders')
+    with examples.Page('authorization', cluster, node.server.address) as page:
+        (page.folder / 'acls.yaml').write_text(page.blocks('yaml')[0])
+        page.run('--without-acl', '--dry-run', 'apply')
+        page.until('--without-acl')
+        page.run('User:shop', 'User:billing', 'User:etl', 'User:etl')
+        page.until('acls explain')
 
 
 def test_mutual_tls(cluster):

@@ -186,8 +186,8 @@ def test_an_acl_that_can_match_nothing_is_named_before_and_after_it_is_added(sit
     assert len(preview['warnings']) == 1 and "'orders*' is taken literally" in preview['warnings'][0]
     assert site.root.act('remove_acl', **acl)['error'] == 'not_found'
     assert site.carol.act('add_acl', dry_run=True, **acl)['error'] == 'denied'
-    assert site.root.do('add_acl', **acl) == preview
-    assert site.root.do('add_acl', dry_run=True, **{**acl, 'resource': 'orders'}) == {'warnings': []}
+    assert site.root.do('add_acl', **acl) == {'warnings': preview['warnings']}
+    assert site.root.do('add_acl', dry_run=True, **{**acl, 'resource': 'orders'}) == {'warnings': [], 'destroys': []}
 
 
 CHANGES = [('create_topic', {'topic': 'new'}), ('alter_topic', {'topic': 'kept', 'configs': {'retention.ms': '1'}}),

@@ -283,8 +283,12 @@ static void plan_acls(struct apply *p, void *entries, size_t count)
         return;
     const struct acl_removal removal = {extra.count > 0 ? acls_fetch_default(p->a) : ACL_DEFAULT_DENIES,
                                         extra.items, declared.items, extra.count, declared.count};
-    impact_report_add(p->a, &(struct impact_change){IMPACT_ACLS, .amount = extra.count, .acls = removal},
-                      NULL);
+    struct acl_denials denials = acls_ask_denials(p->a, &missing, &extra);
+    impact_report_add(
+        p->a,
+        &(struct impact_change){IMPACT_ACLS, .amount = extra.count, .acls = removal, .denials = denials},
+        NULL);
+    acl_denials_fini(&denials);
 }
 
 // ---- exporting

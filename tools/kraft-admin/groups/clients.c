@@ -3,6 +3,7 @@
 #include "core/protocol/activity.h"
 #include "core/protocol/client_listing.h"
 #include "core/protocol/gen/describe_clients_request.h"
+#include "tools/kraft-admin/security/acls.h"
 #include "tools/kraft-admin/session/admin.h"
 #include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/text/units.h"
@@ -187,6 +188,8 @@ static int clients_list(struct admin *a)
                                                      {"REQ/S", "{request_rate|unknown}"},
                                                      {"REC/BATCH", "{batch_records|-}"}}};
     const char *topic = args_value(&a->args, "topic");
+    if (args_flag(&a->args, "without-acl"))
+        return acls_list_clients_without(a, topic);
     struct kp_metadata_response m;
     int status = admin_report(a, admin_metadata(a, ADMIN_NEEDED, topic, &m));
     if (status != ADMIN_OK)
@@ -215,6 +218,9 @@ static int clients_list(struct admin *a)
 static const struct args_option options[] = {
     {"topic", "NAME", "list the clients that write to this topic or fetch it"},
     {"nodes", NULL, "also list the connections between nodes"},
+    {"without-acl", NULL,
+     "list the rights that clients and nodes have used, and that only allow.everyone.if.no.acl.found gives "
+     "them"},
     {0},
 };
 
@@ -228,7 +234,8 @@ const struct admin_verb clients_verbs[] = {
                  "last 10 to 15 seconds. LATENCY is the mean time that a broker takes to answer a write, and "
                  "REFUSED counts the requests that met an error. Refused clients, and those of a topic, stay "
                  "listed for ten minutes after they leave. Exits with 1 if a broker does not answer.",
-      .example = "kraft-admin clients list\nkraft-admin clients list --topic orders"},
+      .example = "kraft-admin clients list\nkraft-admin clients list --topic orders\n"
+                 "kraft-admin clients list --without-acl"},
      clients_list},
     {.run = NULL},
 };

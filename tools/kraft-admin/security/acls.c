@@ -182,29 +182,62 @@ int acls_create(struct admin *a, const struct acl_list *wanted, struct acl_list 
     return status;
 }
 
-static int preview_addition(struct admin *a, struct acl_list *wanted)
+static int try_addition(struct admin *a, const struct acl_list *wanted)
 {
     acls_try_create(a, wanted);
     int status = admin_report(a, acls_fetch(a, wanted, &(struct acl_list){0})); // fails if ACLs are off
-    if (status != ADMIN_OK || (status = trial_run(a)) != ADMIN_OK)
+    return status ? status : trial_run(a);
+}
+
+static int preview_addition(struct admin *a, struct acl_list *wanted, const struct acl_denials *denials)
+{
+    int status = try_addition(a, wanted);
+    if (status != ADMIN_OK)
         return status;
+    impact_report_add(a, &(struct impact_change){IMPACT_ACLS, .denials = *denials}, NULL);
     if (!a->json)
         (void)puts("would add:");
-    return print(a, wanted, ADMIN_OK);
+    status = print(a, wanted, ADMIN_OK);
+    acls_preview_denials(a, denials);
+    return status;
+}
+
+// Nobody is asked about a change that the controller would refuse.
+static int confirm_addition(struct admin *a, const struct acl_list *wanted, const struct acl_denials *denials)
+{
+    if (json_array_size(denials->rows) == 0 && !acl_denials_are_partial(denials))
+        return ADMIN_OK;
+    acls_try_create(a, wanted);
+    int status = trial_run(a);
+    if (status != ADMIN_OK)
+        return status;
+    impact_report_add(a, &(struct impact_change){IMPACT_ACLS, .denials = *denials}, NULL);
+    return impact_report_confirm(a) ? ADMIN_OK : admin_refused(a, "nothing was changed");
+}
+
+static int make_addition(struct admin *a, const struct acl_list *wanted, const struct acl_denials *denials)
+{
+    struct acl_list added = {0};
+    int status = admin_may_ask(a) ? confirm_addition(a, wanted, denials) : ADMIN_OK;
+    status = status ? status : acls_create(a, wanted, &added);
+    if (added.count > 0 && !admin_may_ask(a))
+        acls_warn_of_denials(a, denials);
+    return print(a, &added, status);
 }
 
 static int acls_add(struct admin *a)
 {
-    struct acl_list wanted, added = {0};
+    struct acl_list wanted;
     int status = acls_from_options(a, &wanted);
     for (int32_t i = 0; status == ADMIN_OK && i < wanted.count; i++)
         status = complete(a, &wanted.items[i]);
     if (status != ADMIN_OK)
         return status;
     acls_warn_if_void(a, &wanted);
-    if (admin_is_dry(a))
-        return preview_addition(a, &wanted);
-    return print(a, &added, acls_create(a, &wanted, &added));
+    struct acl_denials denials = acls_ask_denials(a, &wanted, &(struct acl_list){0});
+    status = admin_is_dry(a) ? preview_addition(a, &wanted, &denials) : make_addition(a, &wanted, &denials);
+    acl_denials_fini(&denials);
+    return status;
 }
 
 static struct kp_delete_acls_request deletion_of(struct admin *a, const struct acl_list *filters)
@@ -268,8 +301,25 @@ static int preview_removal(struct admin *a, const struct acl_list *filters)
     if (status != ADMIN_OK)
         return status;
     const struct acl_removal removal = removal_of(a, &found, acls_fetch_default(a));
-    impact_report_add(a, &(struct impact_change){IMPACT_ACLS, .amount = found.count, .acls = removal}, NULL);
-    return print(a, &found, ADMIN_OK);
+    struct acl_denials denials = acls_ask_denials(a, &(struct acl_list){0}, &found);
+    impact_report_add(
+        a, &(struct impact_change){IMPACT_ACLS, .amount = found.count, .acls = removal, .denials = denials},
+        NULL);
+    status = print(a, &found, ADMIN_OK);
+    acls_preview_denials(a, &denials);
+    acl_denials_fini(&denials);
+    return status;
+}
+
+// At a terminal, the preview has named them.
+static struct acl_denials denials_of_removal(struct admin *a, const struct acl_list *filters)
+{
+    struct acl_list found;
+    if (admin_may_ask(a))
+        return (struct acl_denials){.outcome = DENIALS_IMPOSSIBLE};
+    if (acls_fetch(a, filters, &found).failed)
+        return (struct acl_denials){.outcome = DENIALS_UNKNOWN};
+    return acls_ask_denials(a, &(struct acl_list){0}, &found);
 }
 
 static int remove_matches(struct admin *a, const struct acl_list *filters)
@@ -277,6 +327,7 @@ static int remove_matches(struct admin *a, const struct acl_list *filters)
     struct acl_list removed = {0};
     struct strbuf opened = {0};
     enum acl_default fallback = acls_fetch_default(a);
+    struct acl_denials denials = denials_of_removal(a, filters);
     int status = acls_delete(a, filters, &removed);
     if (a->was_repeated && removed.count == 0)
         (void)admin_refused(
@@ -286,6 +337,9 @@ static int remove_matches(struct admin *a, const struct acl_list *filters)
     if (opened.len > 0)
         (void)admin_refused(a, "warning: %s", strbuf_text(&opened));
     strbuf_fini(&opened);
+    if (removed.count > 0)
+        acls_warn_of_denials(a, &denials);
+    acl_denials_fini(&denials);
     return print(a, &removed, status);
 }
 
@@ -363,7 +417,8 @@ const struct admin_verb acls_verbs[] = {
       .purpose = "allow or deny operations",
       .options = add_options,
       .refuses_repeats = true,
-      .details = REPEATABLE,
+      .details = REPEATABLE " The command names the clients that the new ACLs cut off, and at a terminal it "
+                            "asks first.",
       .example =
           "kraft-admin acls add --principal User:alice --operation read --topic orders --group billing"},
      acls_add},

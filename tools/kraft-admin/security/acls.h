@@ -3,6 +3,7 @@
 #ifndef KRAFT_TOOLS_ADMIN_ACLS_H
 #define KRAFT_TOOLS_ADMIN_ACLS_H
 
+#include "core/impact/acl_denials.h"
 #include "core/impact/acl_removal.h"
 #include "core/metadata/acl_index.h"
 #include "core/security/acl.h"
@@ -38,6 +39,14 @@ json_t *acls_row(const struct image_acl *acl);
 void acls_sort_unique(struct acl_list *list);
 // Warns of each field of a rule that can match nothing. `list` has the rule's combinations.
 void acls_warn_if_void(struct admin *a, const struct acl_list *list);
+
+// acls_denials.c. Whom the change would cut off; for acl_denials_fini. Ask before the change is made.
+struct acl_denials acls_ask_denials(struct admin *a, const struct acl_list *added,
+                                    const struct acl_list *removed);
+void acls_warn_of_denials(struct admin *a, const struct acl_denials *d);
+void acls_preview_denials(struct admin *a, const struct acl_denials *d); // what a dry run's report lacks
+// clients list --without-acl. `topic` may be NULL.
+int acls_list_clients_without(struct admin *a, const char *topic);
 
 int acls_explain(struct admin *a);
 enum acl_default acls_fetch_default(struct admin *a); // asks a broker, and prints no error

@@ -12,9 +12,10 @@ struct trial_step {
     const struct trial_step *previous;
 };
 
+// Without a connection, the trial itself makes one or reports the failure.
 bool trial_is_possible(const struct admin *a)
 {
-    return kclient_version(a->client->first, KP_API_TRY_ACCESS_CHANGES, 0) >= 0;
+    return !a->client->first || kclient_version(a->client->first, KP_API_TRY_ACCESS_CHANGES, 0) >= 0;
 }
 
 void trial_add(struct admin *a, int api_key, const void *request, struct slice subject)

@@ -14,6 +14,8 @@ void impact_report_add(struct admin *a, const struct impact_change *change, json
 json_t *impact_report_attach(const struct admin *a, json_t *document);
 // Prints the report and empties it. Whether a change can be undone goes to standard error.
 void impact_report_print(struct admin *a, FILE *out);
+// Prints the rows of acl_denials.h as a table, if there are any.
+void impact_report_print_denied(const json_t *rows, FILE *out);
 // If something would be destroyed and the command may ask, shows the report and asks. False: declined.
 bool impact_report_confirm(struct admin *a);
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-groups = ['impact']
+groups = ['acl_denials', 'impact']
 sources = []
 foreach group : groups
   sources += f'test_@group@.c'
