@@ -33,7 +33,7 @@ static int compare_rights(const lost_right *a, const lost_right *b)
     return order ? order : a->operation - b->operation;
 }
 
-// A right without an alternative comes first, so that it keeps the row.
+// The rights of a client, and among them those of a resource, follow each other.
 static int compare(const void *left, const void *right)
 {
     const lost_right *a = left, *b = right;
@@ -45,8 +45,6 @@ static int compare(const void *left, const void *right)
 // Whether an ACL that gives `granted` back also allows what `right` was needed for.
 static bool settles(const lost_right *granted, const lost_right *right)
 {
-    if (granted->resource_type == ACL_CLUSTER && granted->operation == right->alternative)
-        return true;
     if (granted->resource_type != right->resource_type || granted->any_resource)
         return false;
     if (!right->any_resource && (right->hidden || compare_resources(granted, right) != 0))
@@ -96,46 +94,68 @@ static void add_use(json_t *row, const lost_right *r)
         json_object_set_new(row, "idle_ms", json_integer(r->idle_ms));
 }
 
-// The index of the right whose row shows this one too: its own if no other does. `rights` are sorted, and all
-// of one principal and host.
-static size_t find_row(const lost_right *rights, size_t count, size_t index)
+// The rights of one principal at one host, sorted.
+struct client_rights {
+    const lost_right *items;
+    size_t count;
+    size_t *shown_by; // the index of the right whose row stands for each; at first its own
+    bool *needless;   // its alternative has a row
+};
+
+static void follow_alternative(struct client_rights *c, size_t index)
 {
-    const lost_right *r = &rights[index];
-    bool depends_on_others = r->alternative || r->any_resource;
-    size_t first = depends_on_others ? 0 : index;
-    while (first > 0 && compare_resources(&rights[first - 1], r) == 0)
-        first--;
-    size_t same = index;
-    for (size_t i = first; i < count && (depends_on_others || compare_resources(&rights[i], r) == 0); i++) {
-        if (compare_rights(&rights[i], r) == 0)
-            same = i < same ? i : same;
-        else if (settles(&rights[i], r))
-            return i;
+    for (size_t i = 0; c->items[index].alternative && i < c->count && !c->needless[index]; i++) {
+        const lost_right *r = &c->items[i];
+        if (r->resource_type == ACL_CLUSTER && !r->alternative &&
+            r->operation == c->items[index].alternative) {
+            c->shown_by[index] = i;
+            c->needless[index] = true;
+        }
     }
-    return same;
+}
+
+// A needless right will not be granted, so it cannot stand for another.
+static void follow_wider_right(struct client_rights *c, size_t index)
+{
+    const lost_right *r = &c->items[index];
+    size_t i = r->any_resource ? 0 : index;
+    while (i > 0 && compare_resources(&c->items[i - 1], r) == 0)
+        i--;
+    for (; i < c->count && (r->any_resource || compare_resources(&c->items[i], r) == 0); i++) {
+        bool repeats = i < index && compare_rights(&c->items[i], r) == 0;
+        if (!c->needless[i] && (repeats || settles(&c->items[i], r))) {
+            c->shown_by[index] = i;
+            return;
+        }
+    }
 }
 
 // A reader also describes its topic. That gets no row of its own, but it shows that the reader still runs.
 static void add_rows_of_client(json_t *rows, const lost_right *rights, size_t count)
 {
-    size_t *targets = mem_calloc(count, sizeof *targets);
+    struct client_rights c = {rights, count, mem_calloc(count, sizeof(size_t)),
+                              mem_calloc(count, sizeof(bool))};
     json_t **own = (json_t **)mem_calloc(count, sizeof(json_t *));
-    for (size_t i = 0; i < count; i++)
-        targets[i] = find_row(rights, count, i);
-    for (size_t i = 0; i < count; i++)
-        if (targets[i] == i)
-            json_array_append_new(rows, own[i] = row_of(&rights[i]));
     for (size_t i = 0; i < count; i++) {
-        size_t target = i;
-        for (size_t steps = 0; !own[target] && steps < count; steps++)
-            target = targets[target];
-        if (!own[target]) // rights can settle each other
-            json_array_append_new(rows, own[target] = row_of(&rights[target]));
-        if (!rights[i].any_resource || target == i || compare_rights(&rights[i], &rights[target]) == 0)
-            add_use(own[target], &rights[i]);
+        c.shown_by[i] = i;
+        follow_alternative(&c, i);
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (!c.needless[i])
+            follow_wider_right(&c, i);
+        if (c.shown_by[i] == i)
+            json_array_append_new(rows, own[i] = row_of(&rights[i]));
+    }
+    for (size_t i = 0; i < count; i++) {
+        size_t shown = i;
+        while (!own[shown]) // each step leads to a wider right, or to an earlier one
+            shown = c.shown_by[shown];
+        if (compare_resources(&rights[i], &rights[shown]) == 0)
+            add_use(own[shown], &rights[i]);
     }
     mem_free((void *)own);
-    mem_free(targets);
+    mem_free(c.needless);
+    mem_free(c.shown_by);
 }
 
 static json_t *rows_of(lost_right *rights, size_t count)

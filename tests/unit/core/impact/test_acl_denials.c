@@ -58,11 +58,15 @@ static void a_right_that_another_row_would_give_back_has_no_row(void **state)
     expect_operations(of_node, 3, "DESCRIBE CLUSTER_ACTION ");
 }
 
-static void of_two_rights_that_stand_in_for_each_other_one_is_shown(void **state)
+// A node may describe the controllers with ALTER or CLUSTER_ACTION. Only the former includes DESCRIBE.
+static void a_right_without_a_row_stands_for_no_other(void **state)
 {
     lost_right rights[] = {right(ACL_ALTER, ACL_CLUSTER, "c", ACL_CLUSTER_ACTION),
-                           right(ACL_CLUSTER_ACTION, ACL_CLUSTER, "c", ACL_ALTER)};
-    expect_operations(rights, 2, "ALTER ");
+                           right(ACL_CLUSTER_ACTION, ACL_CLUSTER, "c", ACL_ALTER),
+                           right(ACL_CLUSTER_ACTION, ACL_CLUSTER, "c", 0),
+                           right(ACL_DESCRIBE, ACL_CLUSTER, "c", 0)};
+    expect_operations(rights, 2, "ALTER CLUSTER_ACTION ");
+    expect_operations(rights, 4, "DESCRIBE CLUSTER_ACTION ");
 }
 
 static void the_sentences_give_the_shortest_watch_and_the_missing_node(void **state)
@@ -95,7 +99,7 @@ TEST_GROUP("acl_denials")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_right_that_another_row_would_give_back_has_no_row),
-        cmocka_unit_test(of_two_rights_that_stand_in_for_each_other_one_is_shown),
+        cmocka_unit_test(a_right_without_a_row_stands_for_no_other),
         cmocka_unit_test(the_sentences_give_the_shortest_watch_and_the_missing_node),
         cmocka_unit_test(a_missing_node_does_not_matter_to_a_harmless_change),
     };
