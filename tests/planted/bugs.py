@@ -355,7 +355,7 @@ BUGS = [
         'tests/sim/runner/sim_run --plan tests/sim/corpus/holder-hears-of-two-deletions-at-once.plan'),
     Bug('kept-log-not-passed-on-at-a-start', 'core/server/replicas/undo/replica_undo.c', 'if (!seen && !had_records &&', 'if (!seen &&',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/holder-starts-after-two-deletions.plan'),
-    Bug('offered-records-not-synced', 'core/server/upkeep/undo/removal_work.c', 'sync_live_log(w, e->topic_id, index);', ';',
+    Bug('offered-records-not-synced', 'core/server/upkeep/undo/removal_work.c', 'err = sync_live_log(w, e->topic_id, index);', ';',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/power-cut-between-two-attempts-of-an-undo.plan'),
     Bug('remote-tail-is-not-saved', 'core/server/tier/tier_cut.c', 'walk(step, c->end, save_cb, c)', 'walk(step, INT64_MAX, save_cb, c)',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/failback-saves-a-remote-tail.plan'),
