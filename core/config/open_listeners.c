@@ -38,9 +38,10 @@ const struct open_networks *server_config_open_to(const struct server_config *c,
     return endpoint_is_wildcard(e->host) && !has_logins ? &c->open_networks : NULL;
 }
 
+// A token that guards only the console would leave the metrics, and their names, to everybody.
 const struct open_networks *server_config_http_open_to(const struct server_config *c)
 {
-    bool has_logins =
-        c->http.token.len > 0 || (c->http.tls && client_auth_is(c, HTTP_LISTENER_NAME, "required"));
+    struct slice auth = config_trim(config_listener_own(&c->values, HTTP_LISTENER_NAME, "ssl.client.auth"));
+    bool has_logins = c->http.metrics_locked || (c->http.tls && text_equal_fold(auth, "required"));
     return endpoint_is_wildcard(slice_str(c->http.host)) && !has_logins ? &c->open_networks : NULL;
 }

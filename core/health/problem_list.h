@@ -187,7 +187,7 @@ PROBLEM(AUTHORIZER_MISSING, "authorizer_missing", CRITICAL, "brokers",
     "node {node} allows everybody everything, although other nodes enforce ACLs",
     "{count} nodes allow everybody everything, although other nodes enforce ACLs",
     "give the node's file the same authorizer.class.name and super.users as the other nodes have, and restart "
-    "the node")
+    "the node. If you are turning ACLs off, go on with the other nodes")
 PROBLEM(VOTER_NOT_SUPER_USER, "voter_not_super_user", CRITICAL, "quorum",
     "voter {node} is no super user, so the quorum cannot form after a full restart",
     "{count} voters are no super users, so the quorum cannot form after a full restart",

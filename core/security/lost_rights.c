@@ -11,6 +11,10 @@
 #include "core/security/authorize.h"
 #include "core/security/used_rights.h"
 
+// A question may bring thousands of ACLs that each use must be compared with, and the loop has other work.
+// An ordinary one takes a few milliseconds.
+#define JUDGING_US_MAX 200000
+
 acl_change lost_rights_change(const struct image_acl *acl, bool removes)
 {
     return (acl_change){.removes = removes,
@@ -186,7 +190,8 @@ static void find_lost(struct authorizer *authorizer, const struct image *acls, c
     report->watched_ms = now > used.since ? (int64_t)(now - used.since) / 1000 : 0;
     report->overflowed = used.overflowed;
     for (const struct right_use *use = used.uses; use < used.uses + used.count && !report->truncated; use++) {
-        if (is_allowed(after, acls_after, use) || !is_allowed(authorizer, acls, use))
+        report->truncated = authorizer->clock(authorizer->node) > now + JUDGING_US_MAX;
+        if (report->truncated || is_allowed(after, acls_after, use) || !is_allowed(authorizer, acls, use))
             continue;
         report->truncated = report->rights_count == LOST_RIGHTS_MAX;
         if (!report->truncated)

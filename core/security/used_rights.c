@@ -13,9 +13,10 @@
 #include "core/base/mutex.h"
 #include "core/base/strbuf.h"
 
-#define FILTER_SETS 4096
+#define FILTER_SETS 16384
 #define FILTER_WAYS 8        // of a set, which then fills a cache line
 #define PERIOD_MASK 0xffffff // a mark is a hash with the number of its period in these bits
+#define UNMARKED_MAX 65536 // uses that are written down in a period although the filter has no room for them
 #define SHARES 256
 
 // The start of a use's key. The principal's type and name, the host and the resource's name follow.
@@ -46,12 +47,16 @@ struct share {
 
 struct used_rights {
     _Atomic uint64_t marks[FILTER_SETS][FILTER_WAYS]; // of what was written down lately
-    struct mutex lock;                                // guards the rest, and writes to `marks`
+    _Atomic mono_us
+        skips_until;   // before this time, a use that the filter has no room for is not written down
+    struct mutex lock; // guards the rest, and writes to `marks`
     struct hmap by_key;
     struct share shares[SHARES];
     size_t bytes;
     mono_us since;
     bool overflowed;
+    mono_us unmarked_until; // the end of the period in which ...
+    uint32_t unmarked;      // ... the filter had no room for so many uses
 };
 
 struct used_rights *used_rights_create(mono_us now)
@@ -115,6 +120,18 @@ static void add_client(struct entry *e, struct slice id)
     e->client_ids[at] = kept;
 }
 
+static mono_us end_of_period(mono_us time)
+{
+    return (time / USED_RIGHTS_PERIOD_US + 1) * USED_RIGHTS_PERIOD_US;
+}
+
+static void note_gap_locked(struct used_rights *u, mono_us until)
+{
+    MUST_HOLD(&u->lock);
+    u->since = until > u->since ? until : u->since;
+    u->overflowed = true;
+}
+
 static void make_room_locked(struct used_rights *u)
 {
     MUST_HOLD(&u->lock);
@@ -125,10 +142,7 @@ static void make_room_locked(struct used_rights *u)
         struct entry *e = LIST_ENTRY(list_pop(&largest->entries), struct entry, link);
         largest->bytes -= size_of(e);
         u->bytes -= size_of(e);
-        // The filter hides the use until its period ends.
-        mono_us hidden_until = (e->time / USED_RIGHTS_PERIOD_US + 1) * USED_RIGHTS_PERIOD_US;
-        u->since = hidden_until > u->since ? hidden_until : u->since;
-        u->overflowed = true;
+        note_gap_locked(u, end_of_period(e->time)); // the filter hides the use until then
         (void)hmap_remove(&u->by_key, slice_of(e->key, e->key_len));
         free_entry(e);
     }
@@ -155,18 +169,30 @@ static void write_down_locked(struct used_rights *u, struct share *share, struct
     make_room_locked(u);
 }
 
-// Takes the place of a mark of another period, if there is one.
-static void set_mark(_Atomic uint64_t *set, uint64_t mark)
+// The place of a mark of another period; NULL if there is none.
+static _Atomic uint64_t *find_room(_Atomic uint64_t *set, uint64_t mark)
 {
-    size_t way = (mark >> 32) % FILTER_WAYS;
     for (size_t i = 0; i < FILTER_WAYS; i++) {
         uint64_t old = atomic_load_explicit(&set[i], memory_order_relaxed);
-        if (old == 0 || (old & PERIOD_MASK) != (mark & PERIOD_MASK)) {
-            way = i;
-            break;
-        }
+        if (old == 0 || (old & PERIOD_MASK) != (mark & PERIOD_MASK))
+            return &set[i];
     }
-    atomic_store_explicit(&set[way], mark, memory_order_relaxed);
+    return NULL;
+}
+
+// With more uses than the filter holds, every Produce and Fetch would queue for the one lock. So those
+// without a mark are written down only so often, and the record then admits that it has a gap.
+static void count_unmarked_locked(struct used_rights *u, mono_us now)
+{
+    MUST_HOLD(&u->lock);
+    if (now >= u->unmarked_until) {
+        u->unmarked_until = end_of_period(now);
+        u->unmarked = 0;
+    }
+    if (++u->unmarked < UNMARKED_MAX)
+        return;
+    atomic_store_explicit(&u->skips_until, u->unmarked_until, memory_order_relaxed);
+    note_gap_locked(u, u->unmarked_until);
 }
 
 static void add_key(struct strbuf *key, const struct request_context *ctx, const struct acl_need *need)
@@ -203,11 +229,17 @@ void used_rights_note(struct used_rights *u, const struct request_context *ctx, 
     for (int i = 0; i < FILTER_WAYS; i++)
         if (atomic_load_explicit(&set[i], memory_order_relaxed) == mark)
             return;
+    if (now < atomic_load_explicit(&u->skips_until, memory_order_relaxed) && !find_room(set, mark))
+        return;
     struct strbuf key = {0};
     add_key(&key, ctx, need);
     mutex_lock(&u->lock);
     write_down_locked(u, &u->shares[holder % SHARES], strbuf_slice(&key), ctx, now);
-    set_mark(set, mark);
+    _Atomic uint64_t *room = find_room(set, mark);
+    if (room)
+        atomic_store_explicit(room, mark, memory_order_relaxed);
+    else
+        count_unmarked_locked(u, now);
     mutex_unlock(&u->lock);
     strbuf_fini(&key);
 }

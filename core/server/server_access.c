@@ -10,11 +10,34 @@
 #include "core/server/partition/image_configs.h"
 #include "core/server/server_priv.h"
 #include "core/base/mem.h"
+#include "core/controller/security/node_authorizers.h"
 #include "core/controller/security/node_logins.h"
 #include "core/security/sasl_config.h"
 
+// A controller whose file has lost the authorizer is refused only when it registers. Until then it may lack a
+// quorum, or lead one, and would serve everybody. So it answers only what the registration needs.
+static request_handler *guard_until_admitted(struct request *rq, request_handler *handler)
+{
+    const struct image *image = rq->listener->controller_node ? request_image(rq) : NULL;
+    if (!image || rq->api->access == REQUEST_ACCESS_OPEN ||
+        !node_authorizer_was_on(image, rq->listener->node_id))
+        return handler;
+    switch (rq->api_key) {
+    case KP_API_DESCRIBE_CLUSTER:
+    case KP_API_DESCRIBE_QUORUM:
+    case KP_API_BROKER_REGISTRATION:
+    case KP_API_CONTROLLER_REGISTRATION:
+    case KP_API_COPY_METADATA: // which says what is wrong
+        return handler;
+    default:
+        return request_close;
+    }
+}
+
 void server_guard_listener(struct server *s, struct request_listener *listener)
 {
+    if (listener->controller && node_authorizer_of_file(&s->config->values) == AUTHORIZER_UNSET)
+        listener->guard = guard_until_admitted;
     if (!s->config->authorizer)
         return;
     listener->authorizer = &s->authorizer;

@@ -51,13 +51,13 @@ static bool guards_secrets(const struct controller *c, const struct metadata_rec
 static struct refusal check_all_nodes_enforce(struct controller *c, struct record_list *records)
 {
     bool adds = records->count > 0 && records->items[0].type == METADATA_ACCESS_CONTROL_ENTRY;
-    node_id open = adds ? node_authorizer_next_unset(c, -1) : -1;
+    node_id open = adds ? node_authorizer_next(c, AUTHORIZER_UNSET, -1) : -1;
     if (open < 0)
         return NO_REFUSAL;
     record_list_cut(records, 0);
     return controller__refuse(c, KE_POLICY_VIOLATION,
                               "Node %d would ignore this ACL, because its file lacks authorizer.class.name. "
-                              "Add that key, and restart the node.",
+                              "Add that key and restart the node, or remove the node from the cluster.",
                               open);
 }
 

@@ -79,9 +79,9 @@ const char *node_authorizer_refusal(const struct controller *c, node_id id,
                                         : arena_printf(c->arena, "node %d enforces ACLs", enforcing));
 }
 
-node_id node_authorizer_next_unset(const struct controller *c, node_id after)
+node_id node_authorizer_next(const struct controller *c, enum node_authorizer setting, node_id after)
 {
-    return find(c, AUTHORIZER_UNSET, after, NOBODY);
+    return find(c, setting, after, NOBODY);
 }
 
 bool node_authorizers_restrict(const struct controller *c)

@@ -23,8 +23,8 @@ bool node_authorizer_was_on(const struct image *img, node_id id); // by its last
 // Why a new process of the node must not register with these features; NULL if it may. In the arena.
 const char *node_authorizer_refusal(const struct controller *c, node_id id,
                                     const struct image_feature_range *features, int32_t count);
-// The next running node above `after` whose file lacks the key; -1 if there is none.
-node_id node_authorizer_next_unset(const struct controller *c, node_id after);
+// The next unfenced broker or voter above `after` with that setting; -1 if there is none.
+node_id node_authorizer_next(const struct controller *c, enum node_authorizer setting, node_id after);
 // Whether some running node denies what a node without an authorizer allows.
 bool node_authorizers_restrict(const struct controller *c);
 

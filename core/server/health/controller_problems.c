@@ -133,6 +133,16 @@ static void examine_logins(struct problems *list, const struct controller *c)
     }
 }
 
+// An empty value is admitted, but it may come from a variable that nobody has set.
+static void examine_authorizers(struct problems *list, const struct controller *c)
+{
+    if (!node_authorizers_restrict(c))
+        return;
+    for (enum node_authorizer without = AUTHORIZER_UNSET; without <= AUTHORIZER_OFF; without++)
+        for (node_id id = -1; (id = node_authorizer_next(c, without, id)) >= 0;)
+            problems_add(list, PROBLEM_AUTHORIZER_MISSING, OF_NODE(id), NULL);
+}
+
 static void examine_latency(struct problems *list, struct controller_node *cn)
 {
     struct controller c;
@@ -237,8 +247,7 @@ static void examine_metadata(struct problems *list, struct cluster_state state)
         list->survival = survival_of(image_visible(state.image), state.voters, state.full,
                                      state.opts->min_insync_replicas, list->arena);
     examine_logins(list, &c);
-    for (node_id id = -1; (id = node_authorizer_next_unset(&c, id)) >= 0 && node_authorizers_restrict(&c);)
-        problems_add(list, PROBLEM_AUTHORIZER_MISSING, OF_NODE(id), NULL);
+    examine_authorizers(list, &c);
     if (state.serving && lockout_nobody_can_grant(&c))
         problems_add(list, PROBLEM_NO_ADMINISTRATOR, OF_CLUSTER, NULL);
     image_unref(state.image);

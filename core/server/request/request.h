@@ -97,7 +97,7 @@ struct request_listener {
     struct request_loop *const *loops;       // the request loops that its connections may live on
     unsigned loops_count;                    // number of them
     struct authorizer *authorizer;           // NULL without one
-    request_guard *guard;                    // set with an authorizer
+    request_guard *guard;                    // sees each request first; may be NULL
     const char *cluster_id;                  // 22 characters
     struct tls_provider *tls;                // the node's certificates; NULL if no listener has TLS
     node_id node_id;                         // this node

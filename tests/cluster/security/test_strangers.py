@@ -9,6 +9,7 @@ import subprocess
 import pytest
 
 import certificates
+import guarded
 import hosts
 import kraft
 import node_logins
@@ -64,6 +65,31 @@ def test_a_line_that_drops_out_of_all_files_opens_nothing_but_an_empty_value_doe
     assert 'ACLs are off' in kraft.admin(node.address, 'acls', 'list', check=False).stderr
     node.stop()
     change(node, {KEY: None}).start()  # the stored ACL alone asks for nothing
+
+
+def test_a_controller_that_has_lost_the_key_serves_nothing_while_it_waits_for_a_quorum(cluster):
+    quorum.build(cluster, controllers=3, extra={**AUTHORIZER, 'metadata.log.max.snapshot.interval.ms': 100})
+    kraft.start_all(cluster.nodes)
+    first = cluster.nodes[0]
+    kraft.wait_for('the registrations', lambda: len(guarded.Connection(first.controller_port).ask('DescribeCluster', 1, {'endpointType': 2})['brokers']) == 3)
+    written = set(pathlib.Path(first.data).glob('*/*.checkpoint'))
+    kraft.wait_for('a snapshot', lambda: set(pathlib.Path(first.data).glob('*/*.checkpoint')) - written)
+    for node in cluster.nodes:
+        node.kill()
+    change(first, {KEY: None}).start()
+    with guarded.Connection(first.controller_port) as connection, pytest.raises(OSError):
+        connection.ask('DescribeUserScramCredentials', 0, {})
+    cluster.nodes[1].start(wait=False)
+    assert first.process.wait(60) != 0 and f'lacks {KEY}' in first.log_tail()
+    first.process = None
+
+
+def test_an_empty_value_is_admitted_but_reported_while_other_nodes_enforce(cluster):
+    first = cluster.single(extra=AUTHORIZER)
+    second = cluster.add(2, roles='broker', bootstrap=first.bootstrap, extra={KEY: ''})
+    second.format(cluster.cluster_id)
+    second.start()
+    kraft.wait_for('the problem', lambda: 'node 2 allows everybody everything' in problems(first), 30, 0.2)
 
 
 def test_an_empty_variable_turns_acls_off_too(cluster):
@@ -214,7 +240,7 @@ def test_an_open_listener_takes_no_public_address(cluster, network, tmp_path):
     identity = authority.issue('/CN=node')
     listeners = {'PLAINTEXT': ':9092', 'CONTROLLER': ':9093', 'ZEROS': '0.0.0.0:9094', 'NAMED': f'{here}:9095', 'SASL': ':9096', 'TLS': ':9097', 'MUTUAL': ':9098'}
     node = cluster.add(1, bootstrap=f'{here}:9093', extra={
-        'listeners': ','.join(f'{name}://{at}' for name, at in listeners.items()), 'http.listener': ':9404',
+        'listeners': ','.join(f'{name}://{at}' for name, at in listeners.items()), 'http.listener': ':9404', 'kraft.http.token': 'guards-only-the-console',
         'advertised.listeners': ','.join(f'{name}://{here}:{at[-4:]}' for name, at in listeners.items()),
         'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,ZEROS:PLAINTEXT,NAMED:PLAINTEXT,SASL:SASL_PLAINTEXT,TLS:SSL,MUTUAL:SSL',
         'ssl.keystore.location': identity.pem, 'ssl.truststore.location': authority.cert, 'listener.name.mutual.ssl.client.auth': 'required',
