@@ -123,6 +123,15 @@ static void check_work(struct node_job *j)
     mem_free(path);
 }
 
+// The addresses in a static leader's snapshot are those of its own controller.quorum.voters, which may name
+// another listener than this member dials. So a static member keeps the addresses that it has.
+static struct voter_set *voters_to_install(const struct quorum *q, struct voter_set *offered)
+{
+    bool is_static =
+        !voter_set_is_dynamic(offered) && q->current_set && !voter_set_is_dynamic(q->current_set);
+    return is_static ? voter_set_with_endpoints(offered, q->current_set) : voter_set_ref(offered);
+}
+
 static void check_done(struct node_job *j)
 {
     struct snapshot_fetch *f = LIST_ENTRY(j, struct snapshot_fetch, job);
@@ -153,7 +162,7 @@ static void check_done(struct node_job *j)
     q->install_image = f->image;
     q->install_info = f->info;
     q->install_info.index = offer.last_index;
-    q->install_info.voters = voter_set_ref(offer.voters);
+    q->install_info.voters = voters_to_install(q, offer.voters);
     f->image = NULL;
     quorum__fetch_drop(q);
     log_info(q->log, "raft", "fetched a metadata snapshot", "end_offset=%lld epoch=%d bytes=%llu",
