@@ -12,6 +12,10 @@
 #include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/controllers/quorum.h"
+#include "core/protocol/gen/describe_cluster_request.h"
+#include "core/protocol/gen/describe_cluster_response.h"
+#include "core/protocol/gen/reach_report.h"
+#include "core/protocol/kraft_tags.h"
 
 #define PARTITIONS_PRINTED 8 // of each risk in text
 
@@ -178,6 +182,46 @@ static json_t *check_quorum(struct admin *a, struct verdict *v, const struct quo
                      admin_numbers_json(q->caught_up.ids, q->caught_up.count), "needed", needed);
 }
 
+static bool is_cut_from(const struct kp_reach_report *report, node_id node, node_id voter)
+{
+    for (int32_t i = 0; i < report->links_count; i++)
+        if (report->links[i].to_controller && report->links[i].from_id == node &&
+            report->links[i].to_id == voter)
+            return true;
+    return false;
+}
+
+// A broker may reach only some voters, as when the others have already given up the listener that it dials.
+// It works while one of those is active. Without them it would be fenced, although the quorum keeps its
+// majority.
+static void check_links(struct admin *a, struct admin_patience patience, struct verdict *v,
+                        const struct quorum_health *q)
+{
+    struct broker_list staying = broker_list_minus(&a->arena, q->voters, v->nodes);
+    struct kp_describe_cluster_response r;
+    struct kp_reach_report report;
+    struct kp_reader reader;
+    if (staying.count == 0 || staying.count == q->voters.count ||
+        admin_call_within(a, patience, KP_API_DESCRIBE_CLUSTER,
+                          &(struct kp_describe_cluster_request){.endpoint_type = 1}, &r) != 0)
+        return;
+    kp_reach_report_init(&report);
+    kp_reader_init(&reader, kp_tag_get(&r.unknown_tags, KP_TAG_BROKEN_LINKS), &a->arena, NULL);
+    if (!kp_tag_has(&r.unknown_tags, KP_TAG_BROKEN_LINKS) || kp_reach_report_decode(&report, &reader, 0) != 0)
+        return;
+    for (int32_t i = 0; i < r.brokers_count; i++) {
+        broker_id id = r.brokers[i].broker_id;
+        bool is_cut = !broker_list_has(v->nodes, id);
+        for (int32_t k = 0; k < staying.count; k++)
+            is_cut = is_cut && is_cut_from(&report, id, staying.ids[k]);
+        if (is_cut)
+            (void)add_reason(v, problem_types[PROBLEM_BROKEN_LINK].code, true,
+                             arena_printf(&a->arena,
+                                          "broker %d would have no controller: it cannot connect to voter %s",
+                                          id, admin_numbers(a, staying.ids, staying.count)));
+    }
+}
+
 static bool is_worse_after_restart(const struct problem_type *type)
 {
     static const enum problem problems[] = {PROBLEM_FILES_DELETED, PROBLEM_METADATA_FILES_DAMAGED,
@@ -259,6 +303,7 @@ struct admin_result brokers_restart_verdict(struct admin *a, struct admin_patien
     v.margin = (int32_t)margin;
     v.reasons = json_array();
     json_t *voters = check_quorum(a, &v, &quorum);
+    check_links(a, patience, &v, &quorum);
     check_problems(a, patience, &v, &inv, quorum.caught_up);
     for (enum restart_risk risk = 0; risk < RISK_NONE; risk++)
         check_partitions(a, &v, &inv, risk);
