@@ -71,7 +71,7 @@ static const struct quorum_endpoint *other_recorded_address(const struct quorum 
     if (!own || own->voter.endpoints_count == 0 || !is_judge(q))
         return NULL;
     const struct quorum_endpoint *recorded = transport_endpoint(q, &own->voter);
-    return recorded->port == 0 || same_address(recorded, &q->opts.endpoint) ? NULL : recorded;
+    return recorded->port == 0 || same_address(recorded, &q->opts.endpoints[0]) ? NULL : recorded;
 }
 
 bool quorum_may_be_clone(const struct quorum *q)
@@ -88,7 +88,7 @@ void clone_check_tick(struct quorum *q)
         const struct quorum_endpoint *recorded = other_recorded_address(q);
         if (recorded && !same_address(recorded, &c->recorded))
             schedule(q, recorded, 0);
-        c->recorded = recorded ? *recorded : q->opts.endpoint;
+        c->recorded = recorded ? *recorded : q->opts.endpoints[0];
     }
     if (c->step != CLONE_CHECK_DUE || node_clock(q->opts.node) < c->due_at || q->transport.closed)
         return;

@@ -230,10 +230,10 @@ static void begin(struct quorum *q, raft_id id, const struct quorum_voter *v, qu
     q->change.data = data;
 }
 
-static bool same_address(const struct quorum_voter *a, const struct quorum_voter *b) // where they are dialled
+static bool same_address(const struct quorum *q, const struct quorum_voter *a, const struct quorum_voter *b)
 {
-    return a->endpoints_count && b->endpoints_count && a->endpoints[0].port == b->endpoints[0].port &&
-           strcmp(a->endpoints[0].host, b->endpoints[0].host) == 0;
+    const struct quorum_endpoint *x = transport_endpoint(q, a), *y = transport_endpoint(q, b);
+    return a->endpoints_count && b->endpoints_count && x->port == y->port && strcmp(x->host, y->host) == 0;
 }
 
 void quorum_add_voter(struct quorum *q, const struct quorum_voter *voter, quorum_change_cb cb, void *data)
@@ -266,7 +266,7 @@ void quorum_add_voter(struct quorum *q, const struct quorum_voter *voter, quorum
     if (!same)
         (void)step(q, CHANGE_ADD);
     else
-        (void)step(q, same->id == id && same_address(&same->voter, voter) ? CHANGE_PROMOTE : CHANGE_CLEAR);
+        (void)step(q, same->id == id && same_address(q, &same->voter, voter) ? CHANGE_PROMOTE : CHANGE_CLEAR);
 }
 
 static void confirm_removal(struct quorum *q)

@@ -46,10 +46,14 @@ struct quorum_voter {
     node_id id;               // node.id
     struct uuid directory_id; // meta.properties directory.id; all zero in a static quorum
     uint32_t endpoints_count; // endpoints in use
-    struct quorum_endpoint endpoints[QUORUM_ENDPOINTS_MAX]; // the first one is dialled
+    struct quorum_endpoint endpoints[QUORUM_ENDPOINTS_MAX]; // its controller listeners
     int16_t kraft_version_min;                              // supported range of kraft.version
     int16_t kraft_version_max;                              // (both 0 in a static quorum)
 };
+
+// Where a node whose first controller listener has this name dials the voter: at its listener of that name,
+// or else at its first one.
+const struct quorum_endpoint *quorum_voter_to_dial(const struct quorum_voter *v, const char *listener);
 
 // What the quorum tells its owner. Each may be NULL. `data` is the owner's.
 struct quorum_hooks {
@@ -99,7 +103,9 @@ struct quorum_opts {
     uint32_t static_voters_count;             // voters in it
     const struct quorum_endpoint *addresses;  // where to look for a voter of a dynamic quorum that has moved
     uint32_t addresses_count;                 // of them
-    struct quorum_endpoint endpoint;          // this node's own controller endpoint, as others reach it
+    // This node's controller listeners, as others reach them. It dials those with the name of the first.
+    struct quorum_endpoint endpoints[QUORUM_ENDPOINTS_MAX];
+    uint32_t endpoints_count;  // in use
     bool peers_are_authorized; // before quorum_accept, so only accepted connections may carry requests
     bool has_broker;           // on this node; its registration then decides which of two clones stops
     bool disk_replaced; // static quorum: this node's disk was replaced on purpose, peers shall forget the old
@@ -161,8 +167,9 @@ log_offset quorum_high_watermark(
     const struct quorum *q); // end offset of what is committed and synced here; never goes back
 log_offset quorum_log_start(const struct quorum *q); // first offset that quorum_read can give
 log_offset quorum_log_end(const struct quorum *q);   // offset after the last batch, committed or not
-bool quorum_endpoint_of(const struct quorum *q, node_id id,
-                        struct quorum_endpoint *out); // false: no such voter
+// The listener with that name of a member, or of this node. False: none is known.
+bool quorum_endpoint_of(const struct quorum *q, node_id id, struct slice listener,
+                        struct quorum_endpoint *out);
 
 struct quorum_traffic {
     uint64_t bytes_in, bytes_out, messages_in, messages_out;

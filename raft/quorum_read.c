@@ -72,15 +72,33 @@ log_offset quorum_log_end(const struct quorum *q)
     return q->log_store->end;
 }
 
-bool quorum_endpoint_of(const struct quorum *q, node_id id, struct quorum_endpoint *out)
+static const struct quorum_endpoint *named(const struct quorum_endpoint *list, uint32_t count,
+                                           struct slice name)
+{
+    for (uint32_t i = 0; i < count; i++) // Kafka lists them in no particular order
+        if (slice_equal_str(name, list[i].name))
+            return &list[i];
+    return NULL;
+}
+
+const struct quorum_endpoint *quorum_voter_to_dial(const struct quorum_voter *v, const char *listener)
+{
+    const struct quorum_endpoint *e = named(v->endpoints, v->endpoints_count, slice_str(listener));
+    return e ? e : &v->endpoints[0];
+}
+
+bool quorum_endpoint_of(const struct quorum *q, node_id id, struct slice listener,
+                        struct quorum_endpoint *out)
 {
     const struct quorum_server *s = voter_set_find_node(quorum__voters(q), id);
-    if (!s || s->voter.endpoints_count == 0)
-        return false;
-    // We may have moved, and the quorum does not know it yet.
-    *out =
-        id == q->opts.id && q->opts.endpoint.port != 0 ? q->opts.endpoint : *transport_endpoint(q, &s->voter);
-    return true;
+    const struct quorum_endpoint *e = NULL;
+    if (id == q->opts.id) // we may have moved, and the quorum does not know it yet
+        e = named(q->opts.endpoints, q->opts.endpoints_count, listener);
+    else if (s)
+        e = named(s->voter.endpoints, s->voter.endpoints_count, listener);
+    if (e)
+        *out = *e;
+    return e != NULL;
 }
 
 int quorum_read(struct quorum *q, log_offset from, uint32_t bytes_max, struct rope *out)

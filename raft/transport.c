@@ -141,11 +141,7 @@ static void close_ready_links(struct peer *p)
 
 const struct quorum_endpoint *transport_endpoint(const struct quorum *q, const struct quorum_voter *v)
 {
-    for (uint32_t i = 0; i < v->endpoints_count; i++) { // Kafka lists them in no particular order
-        if (strcmp(v->endpoints[i].name, q->opts.endpoint.name) == 0)
-            return &v->endpoints[i];
-    }
-    return &v->endpoints[0];
+    return quorum_voter_to_dial(v, q->opts.endpoints[0].name);
 }
 
 static void keep_link_to(struct quorum *q, const struct quorum_server *s)

@@ -104,7 +104,7 @@ void transport_link_ready(struct link *l, const struct wire_hello *h, raft_id id
 void transport_close_counting(struct quorum *q); // closes the links that are not `by_position`
 // The connection that asked a peer for its API versions has closed.
 void transport_asked(struct peer *p);
-// Where a member is dialled: at the listener that this node has too, or else at its first one.
+// Where this node dials a member.
 const struct quorum_endpoint *transport_endpoint(const struct quorum *q, const struct quorum_voter *v);
 
 // ---- handshake.c ----

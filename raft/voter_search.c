@@ -27,7 +27,7 @@ static bool is_taken(struct quorum *q, const struct quorum_endpoint *address)
         if (p->out && p->out->ready && same_address(voter_search_address(p), address))
             return true;
     }
-    return same_address(&q->opts.endpoint, address);
+    return same_address(&q->opts.endpoints[0], address);
 }
 
 bool voter_search_next(struct peer *p)

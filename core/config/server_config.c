@@ -375,8 +375,8 @@ static int make_quorum(struct server_config *c, struct errmsg *msg)
     bool listed = false;
     for (uint32_t i = 0; i < c->voters_count; i++) {
         listed = listed || c->voters[i].id == c->id;
-        if (c->is_controller && c->voters[i].id == c->id && c->controller_advertised.host.len == 0) {
-            c->controller_advertised.host = c->voters[i].host;
+        if (c->voters[i].id == c->id) {
+            config__set_controller_host(c, c->voters[i].host);
         }
     }
     if (c->voters_count > 0 && c->is_controller && !listed) {

@@ -30,12 +30,15 @@ struct server_config {
     struct config_endpoint *advertised; // what clients and brokers are told: advertised.listeners, else the
                                         // listeners of the broker
     uint32_t advertised_count;          // of them; without controller listeners
-    struct config_endpoint *controller_listener;  // the listener of this controller; NULL on a broker
-    struct config_endpoint controller_advertised; // how others reach this controller; port 0 on a broker
-    const char *const *controller_listener_names; // controller.listener.names, upper case
-    uint32_t controller_listener_names_count;     // of them
-    enum security_protocol controller_security;   // of the first of these names
-    const char *inter_broker_listener;            // name of the listener that brokers use among themselves
+    // How others reach this controller, in the order of controller.listener.names. On a broker there is none,
+    // and the first element has port 0.
+    struct config_endpoint *controller_advertised;
+    uint32_t controller_advertised_count;
+    const struct config_endpoint *controller_listener; // where the first of them listens; NULL on a broker
+    const char *const *controller_listener_names;      // controller.listener.names, upper case
+    uint32_t controller_listener_names_count;          // of them
+    enum security_protocol controller_security;        // of the first of these names
+    const char *inter_broker_listener; // name of the listener that brokers use among themselves
 
     // quorum
     struct config_voter *voters;        // controller.quorum.voters; none in a dynamic quorum

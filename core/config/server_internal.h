@@ -17,5 +17,6 @@ int config__make_open_networks(struct server_config *c, struct errmsg *msg);
 int config__make_http(struct server_config *c, struct errmsg *msg);
 // Listeners, advertised listeners, the controller's, the inter-broker one. ERR_INVALID.
 int config__make_listeners(struct server_config *c, struct errmsg *msg);
+void config__set_controller_host(struct server_config *c, struct slice host); // wherever none is advertised
 
 #endif

@@ -21,14 +21,20 @@ bool server_config_is_controller_listener(const struct server_config *c, struct 
     return false;
 }
 
-const struct config_endpoint *server_config_listener(const struct server_config *c, const char *name)
+static const struct config_endpoint *find_endpoint(const struct config_endpoint *list, uint32_t count,
+                                                   const char *name)
 {
-    for (uint32_t i = 0; i < c->listeners_count; i++) {
-        if (strcasecmp(TEXT(c->listeners[i].name), name) == 0) {
-            return &c->listeners[i];
+    for (uint32_t i = 0; i < count; i++) {
+        if (strcasecmp(TEXT(list[i].name), name) == 0) {
+            return &list[i];
         }
     }
     return NULL;
+}
+
+const struct config_endpoint *server_config_listener(const struct server_config *c, const char *name)
+{
+    return find_endpoint(c->listeners, c->listeners_count, name);
 }
 
 static const char *upper(struct server_config *c, struct slice text)
@@ -150,26 +156,23 @@ static int check_ports(const struct server_config *c, struct errmsg *msg)
 
 static int check_roles(struct server_config *c, struct errmsg *msg)
 {
-    uint32_t for_controllers = 0;
     const char *first = NULL;
-    for (uint32_t i = 0; i < c->listeners_count; i++) {
-        if (server_config_is_controller_listener(c, c->listeners[i].name)) {
-            for_controllers++;
-            if (!c->controller_listener) {
-                c->controller_listener = &c->listeners[i];
-            }
-        } else if (!first) {
+    for (uint32_t i = 0; i < c->listeners_count && !first; i++) {
+        if (!server_config_is_controller_listener(c, c->listeners[i].name)) {
             first = TEXT(c->listeners[i].name);
         }
     }
-    if (!c->is_controller && for_controllers > 0) {
+    for (uint32_t i = 0; i < c->controller_listener_names_count && !c->controller_listener; i++) {
+        c->controller_listener = server_config_listener(c, c->controller_listener_names[i]);
+    }
+    if (!c->is_controller && c->controller_listener) {
         return err_set(msg, ERR_INVALID,
                        "listener %s belongs to controllers (controller.listener.names), but this node is "
                        "only a broker: remove it "
                        "from listeners",
                        TEXT(c->controller_listener->name));
     }
-    if (c->is_controller && for_controllers == 0) {
+    if (c->is_controller && !c->controller_listener) {
         return err_set(msg, ERR_INVALID,
                        "this node is a controller, but listeners has none of controller.listener.names: add "
                        "%s://HOST:9093 to listeners",
@@ -190,6 +193,28 @@ static int check_roles(struct server_config *c, struct errmsg *msg)
     return 0;
 }
 
+static void make_controller_advertised(struct server_config *c, const struct config_endpoint *given,
+                                       uint32_t given_count)
+{
+    struct config_endpoint *all = arena_zalloc(&c->arena, (c->listeners_count + 1) * sizeof *all);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < c->controller_listener_names_count; i++) {
+        const char *name = c->controller_listener_names[i];
+        const struct config_endpoint *e = find_endpoint(given, given_count, name);
+        e = e ? e : server_config_listener(c, name);
+        if (!e || find_endpoint(all, count, name)) {
+            continue;
+        }
+        all[count] = *e;
+        if (endpoint_is_wildcard(e->host)) {
+            all[count].host = SLICE_LIT(""); // the machine's own name
+        }
+        count++;
+    }
+    c->controller_advertised = all;
+    c->controller_advertised_count = count;
+}
+
 // What is told to others: advertised.listeners where given, the listeners else.
 static int make_advertised(struct server_config *c, struct errmsg *msg)
 {
@@ -204,9 +229,6 @@ static int make_advertised(struct server_config *c, struct errmsg *msg)
         }
     }
     c->advertised = arena_zalloc(&c->arena, (count + 1) * sizeof *c->advertised);
-    if (c->is_controller) {
-        c->controller_advertised = *c->controller_listener;
-    }
     for (uint32_t i = 0; i < count; i++) {
         if (!server_config_listener(c, TEXT(all[i].name))) {
             return err_set(msg, ERR_INVALID, "advertised.listeners names %s, which is not in listeners",
@@ -218,9 +240,6 @@ static int make_advertised(struct server_config *c, struct errmsg *msg)
                            TEXT(all[i].host));
         }
         if (server_config_is_controller_listener(c, all[i].name)) {
-            if (c->is_controller && slice_equal(all[i].name, c->controller_listener->name)) {
-                c->controller_advertised = all[i];
-            }
             continue;
         }
         if (endpoint_is_wildcard(all[i].host) && all[i].host.len > 0) {
@@ -231,9 +250,7 @@ static int make_advertised(struct server_config *c, struct errmsg *msg)
         }
         c->advertised[c->advertised_count++] = all[i];
     }
-    if (c->is_controller && endpoint_is_wildcard(c->controller_advertised.host)) {
-        c->controller_advertised.host = SLICE_LIT(""); // the machine's own name
-    }
+    make_controller_advertised(c, all, count);
     if (c->is_broker && c->advertised_count == 0) {
         return err_set(msg, ERR_INVALID,
                        "advertised.listeners has no listener for clients: add one of those in listeners");
@@ -303,6 +320,15 @@ int config__make_listeners(struct server_config *c, struct errmsg *msg)
     return rc ? rc : make_inter_broker(c, msg);
 }
 
+void config__set_controller_host(struct server_config *c, struct slice host)
+{
+    for (uint32_t i = 0; i < c->controller_advertised_count; i++) {
+        if (c->controller_advertised[i].host.len == 0) {
+            c->controller_advertised[i].host = host;
+        }
+    }
+}
+
 void server_config_set_host(struct server_config *c, const char *host)
 {
     struct slice name = slice_of(config__keep(c, slice_str(host)), strlen(host));
@@ -311,7 +337,5 @@ void server_config_set_host(struct server_config *c, const char *host)
             c->advertised[i].host = name;
         }
     }
-    if (c->is_controller && c->controller_advertised.host.len == 0) {
-        c->controller_advertised.host = name;
-    }
+    config__set_controller_host(c, name);
 }

@@ -226,8 +226,9 @@ PROBLEM(TOO_FEW_VOTERS, "too_few_voters", FAILING, "quorum",
 PROBLEM(BROKEN_LINK, "broken_link", FAILING, "brokers",
     "node {node} cannot connect to {detail}", "{count} links between nodes are broken",
     "open the port of the listener that health names in the firewall, or correct the address that the "
-    "unreachable node advertises. If a host name does not resolve, the log of the connecting node says so. "
-    "Nodes with public addresses need logins, or each other's addresses in kraft.open.listener.networks")
+    "unreachable node advertises. If a host name does not resolve, or the listener has another security "
+    "protocol, the log of the connecting node says so. Nodes with public addresses need logins, or each "
+    "other's addresses in kraft.open.listener.networks")
 PROBLEM(UNDER_REPLICATED, "under_replicated_partitions", FAILING, "partitions",
     "1 partition is under-replicated", "{count} partitions are under-replicated",
     "restart no other broker. 'kraft-admin partitions explain {topic} {partition}' says what each replica "

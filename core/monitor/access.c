@@ -29,7 +29,7 @@ static bool host_is_ours(const struct server_config *c, const char *header)
         return true;
     struct slice host = slice_of(header, strcspn(header, ":"));
     bool ours = strspn(header, "0123456789.") == host.len || text_equal_fold(host, "localhost") ||
-                same_name(host, slice_str(c->http.host)) || same_name(host, c->controller_advertised.host);
+                same_name(host, slice_str(c->http.host)) || same_name(host, c->controller_advertised->host);
     for (uint32_t i = 0; i < c->advertised_count; i++)
         ours = ours || same_name(host, c->advertised[i].host);
     return ours || is_listed(c, host);

@@ -33,6 +33,7 @@
 #include "storage/dir/log_foreign.h"
 #include "storage/tier/store.h"
 #include "core/security/used_rights.h"
+#include "core/server/controller_client/listener_check.h"
 
 #define BALANCE_GRACE_SECONDS 30 // a broker that crashes again and again gets no leaders back
 
@@ -218,10 +219,12 @@ static void note_ports(struct server *s)
         if (s->advertised[i].port == 0)
             s->advertised[i].port = server_listener_port(s, (const char *)s->advertised[i].name.data);
     }
-    s->controller_endpoint = s->config->controller_advertised;
-    if (s->config->is_controller && s->controller_endpoint.port == 0)
-        s->controller_endpoint.port =
-            server_listener_port(s, (const char *)s->config->controller_listener->name.data);
+    uint32_t count = s->config->controller_advertised_count;
+    s->controller_endpoints =
+        mem_dup(s->config->controller_advertised, (count + 1) * sizeof *s->controller_endpoints);
+    for (struct config_endpoint *e = s->controller_endpoints; e < s->controller_endpoints + count; e++)
+        if (e->port == 0)
+            e->port = server_listener_port(s, (const char *)e->name.data);
 }
 
 // ---- where controllers may be ---------------------------------------------------------------------------
@@ -241,11 +244,11 @@ static void gather_places(struct server *s)
     // A static voter reaches itself through the list too, provided that it listens at that address.
     for (uint32_t i = 0; i < s->config->voters_count; i++)
         if (s->config->voters[i].id == s->config->id &&
-            s->config->voters[i].port == s->controller_endpoint.port &&
+            s->config->voters[i].port == s->controller_endpoints->port &&
             endpoint_is_wildcard(s->config->controller_listener->host))
             add_place(s, s->config->id, s->config->voters[i].host, s->config->voters[i].port);
     if (s->config->is_controller && s->places_count == 0)
-        add_place(s, s->config->id, s->controller_endpoint.host, s->controller_endpoint.port);
+        add_place(s, s->config->id, s->controller_endpoints->host, s->controller_endpoints->port);
     for (uint32_t i = 0; i < s->config->voters_count; i++)
         if (!s->config->is_controller || s->config->voters[i].id != s->config->id)
             add_place(s, s->config->voters[i].id, s->config->voters[i].host, s->config->voters[i].port);
@@ -576,6 +579,7 @@ void server_free(struct server *s)
     controller_channel_free(s->metadata);
     controller_channel_free(s->registrations);
     server_observer_free(s);
+    listener_check_free(s->listener_check);
     voter_directory_free(s->voters);
     if (s->producer_ids)
         producer_ids_free(s->producer_ids);
@@ -609,6 +613,7 @@ void server_free(struct server *s)
     mem_free(s->data_loops);
     mem_free(s->validator);
     mem_free(s->advertised);
+    mem_free(s->controller_endpoints);
     mem_free(s->log_dir_ids);
     mem_free(s->cluster_id);
     used_rights_free(s->authorizer.used);

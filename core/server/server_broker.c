@@ -32,6 +32,8 @@
 #include "storage/dir/log_dir_losses.h"
 #include "storage/dir/log_synced.h"
 #include "storage/dir/shm_checkpoint.h"
+#include "core/server/controller_client/listener_check.h"
+#include "core/metadata/controller_listeners.h"
 
 #define METADATA_FILES_MAX 16    // descriptors kept open for a metadata directory of its own
 #define REQUEST_TIMEOUT_MS 30000 // request.timeout.ms
@@ -310,10 +312,12 @@ void server_teach_controllers(struct controller_channel *channel, const struct i
     for (const struct image_controller *c = image_controller_next(image, NULL); c;
          c = image_controller_next(image, c)) {
         struct controller_endpoint e = {.id = c->id};
-        if (c->endpoints_count == 0 || c->endpoints[0].host.len >= sizeof e.host)
+        const struct image_endpoint *at =
+            controller_listener_to_dial(c, controller_channel_listener(channel));
+        if (!at || at->host.len >= sizeof e.host)
             continue;
-        memcpy(e.host, c->endpoints[0].host.data, c->endpoints[0].host.len);
-        e.port = c->endpoints[0].port;
+        memcpy(e.host, at->host.data, at->host.len);
+        e.port = at->port;
         controller_channel_learn(channel, &e);
     }
 }
@@ -372,6 +376,7 @@ void server_broker_image(struct server *s, struct image *newest)
     if (!metadata_history_admits(s->history, image))
         return;
     liveness_check_client_update(s->liveness_check, image);
+    listener_check_image(s->listener_check, image);
     login_reports_image(s->login_reports, image);
     if (s->lifecycle &&
         (s->published ? !holds_later_registration(s, image) : holds_own_registration(s, image))) {
@@ -743,6 +748,7 @@ void server_broker_start(struct server *s)
 void server_broker_stop(struct server *s)
 {
     problem_watch_stop(&s->broker_watch);
+    listener_check_stop(s->listener_check);
     if (!s->leaving) {
         s->leaving = true;
         server_copies_end_waiting(s->copies);

@@ -8,6 +8,7 @@
 #include "core/base/path.h"
 #include "core/server/active/quorum_search.h"
 #include "core/server/replicas/undo/replica_kept.h"
+#include "core/server/controller_client/listener_check.h"
 
 #define UNCLEAN_INTERVAL_MS 300000 // how often leaderless partitions are looked at, as in Kafka
 #define ANSWER_MS 5000             // a silent active controller is given up after this
@@ -48,6 +49,7 @@ static void on_image(void *data, struct image *image)
         tls_config_follow(s->opts.tls, s->config->id, image, &s->tls_image);
     if (!s->broker_loop) {
         liveness_check_client_update(s->liveness_check, image);
+        listener_check_image(s->listener_check, image);
         login_reports_image(s->login_reports, image);
     }
     if (s->registration)
@@ -95,6 +97,7 @@ void server_controller_stop(struct server *s)
     if (s->registration)
         controller_registration_free(s->registration);
     if (!s->broker_loop) {
+        listener_check_stop(s->listener_check);
         login_reports_free(s->login_reports);
         s->login_reports = NULL;
     }
@@ -143,7 +146,17 @@ static struct quorum_endpoint *configured_addresses(const struct server *s)
     return addresses;
 }
 
-static void register_controller(struct server *s)
+static void set_own_endpoints(const struct server *s, struct quorum_opts *q)
+{
+    for (uint32_t i = 0; i < s->config->controller_advertised_count && i < QUORUM_ENDPOINTS_MAX; i++) {
+        struct quorum_endpoint *e = &q->endpoints[q->endpoints_count++];
+        copy_text(e->name, sizeof e->name, s->controller_endpoints[i].name);
+        copy_text(e->host, sizeof e->host, s->controller_endpoints[i].host);
+        e->port = s->controller_endpoints[i].port;
+    }
+}
+
+static void register_controller(struct server *s, const struct quorum_opts *q)
 {
     s->registrations = server_open_channel(s, s->controller_loop, "registration", ANSWER_MS, NULL);
     struct controller_registration_opts o = {.node = s->node,
@@ -155,7 +168,8 @@ static void register_controller(struct server *s)
                                              .boot_id = vfs_boot_id(s->opts.fs),
                                              .is_separate = !s->config->is_broker,
                                              .rack = s->config->rack,
-                                             .endpoint = &s->controller_endpoint};
+                                             .endpoints = s->controller_endpoints,
+                                             .endpoints_count = s->config->controller_advertised_count};
     s->registration = controller_registration_create(&o);
     if (!s->broker_loop)
         server_report_logins(s, s->controller_loop, s->registrations);
@@ -166,7 +180,8 @@ static void register_controller(struct server *s)
                                            .id = s->config->id,
                                            .directory_id = s->opts.metadata_dir_id,
                                            .cluster_id = s->cluster_id,
-                                           .endpoint = &s->controller_endpoint,
+                                           .endpoints = q->endpoints,
+                                           .endpoints_count = q->endpoints_count,
                                            .auto_join = s->config->auto_join};
     s->membership = controller_membership_create(&m);
 }
@@ -207,9 +222,7 @@ void server_controller_start(struct server *s)
                             .retention_ms = c->metadata_retention_ms,
                             .reserve_bytes = METADATA_RESERVE_BYTES,
                             .log = s->log};
-    copy_text(q.endpoint.name, sizeof q.endpoint.name, s->controller_endpoint.name);
-    copy_text(q.endpoint.host, sizeof q.endpoint.host, s->controller_endpoint.host);
-    q.endpoint.port = s->controller_endpoint.port;
+    set_own_endpoints(s, &q);
     q.has_broker = c->is_broker;
     struct controller_node_opts o = {
         .node = s->node,
@@ -250,7 +263,7 @@ void server_controller_start(struct server *s)
             s->listeners[i].request.controller_node = s->controller;
     server_sasl_load_credentials(s);
     server_set_kraft_version(s, quorum_kraft_version(controller_node_quorum(s->controller)));
-    register_controller(s);
+    register_controller(s, &q);
     server_observer_start(s);
     server_voters_from_quorum(s);
     s->search = quorum_search_start(s->controller, s->voters);

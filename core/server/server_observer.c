@@ -7,12 +7,11 @@
 // combined node takes the one that its broker fetches. All this ends when the node is a voter.
 #include "core/server/server_priv.h"
 
-#include <stdio.h>
-
 #include "core/base/mem.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/observe_quorum_request.h"
 #include "core/protocol/gen/observe_quorum_response.h"
+#include "core/server/controller_client/listener_check.h"
 
 #define FIRST_LOOK_MS 100 // a new controller shows up at once
 #define LOOK_MS 1000
@@ -43,6 +42,7 @@ static void take_image(struct server_observer *o, const struct image *image)
         return;
     tls_config_follow(s->opts.tls, s->config->id, controller_node_image(s->controller), &s->tls_image);
     liveness_check_client_update(s->liveness_check, controller_node_image(s->controller));
+    listener_check_image(s->listener_check, controller_node_image(s->controller));
 }
 
 static void fetched_cb(void *data, struct image *image, log_offset offset)
@@ -129,18 +129,26 @@ static bool is_voter_by_own_log(const struct server *s)
     return strcmp(quorum_activity(controller_node_quorum(s->controller)).role, "observer") != 0;
 }
 
+static struct slice listener_text(const struct config_endpoint *e, struct arena *arena)
+{
+    bool ipv6 = e->host.len > 0 && memchr(e->host.data, ':', e->host.len) != NULL;
+    return slice_str(arena_printf(arena, SLICE_FMT "://%s" SLICE_FMT "%s:%u", SLICE_ARG(e->name),
+                                  ipv6 ? "[" : "", SLICE_ARG(e->host), ipv6 ? "]" : "", (unsigned)e->port));
+}
+
 static int encode(struct channel_request *r, int16_t version, struct arena *arena, struct rope *out)
 {
     const struct server *s = LIST_ENTRY(r, struct server_observer, request)->server;
-    const struct config_endpoint *e = &s->controller_endpoint;
-    bool ipv6 = e->host.len > 0 && memchr(e->host.data, ':', e->host.len) != NULL;
-    char listener[CONTROLLER_LISTENER_BYTES];
-    (void)snprintf(listener, sizeof listener, SLICE_FMT "://%s" SLICE_FMT "%s:%u", SLICE_ARG(e->name),
-                   ipv6 ? "[" : "", SLICE_ARG(e->host), ipv6 ? "]" : "", (unsigned)e->port);
+    uint32_t count = s->config->controller_advertised_count;
+    struct slice *listeners = arena_alloc(arena, count * sizeof *listeners);
+    for (uint32_t i = 0; i < count; i++)
+        listeners[i] = listener_text(&s->controller_endpoints[i], arena);
     struct kp_observe_quorum_request request = {.cluster_id = slice_str(s->cluster_id),
                                                 .node_id = s->config->id,
                                                 .directory_id = s->opts.metadata_dir_id,
-                                                .listener = slice_str(listener),
+                                                .listener = listeners[0],
+                                                .other_listeners = listeners + 1,
+                                                .other_listeners_count = (int32_t)count - 1,
                                                 .was_voter = is_voter_by_own_log(s)};
     return kp_observe_quorum_request_encode(&request, out, version);
 }

@@ -162,8 +162,10 @@ struct server {
     struct controller_membership *membership;         // its place in a dynamic quorum
     struct server_observer *observer;                 // follows the quorum while this controller is no voter
     struct quorum_search *search;                     // for controllers of other quorums
-    struct config_endpoint controller_endpoint;       // as others reach it, with the port that was got
+    struct config_endpoint
+        *controller_endpoints; // config->controller_advertised, with the ports that were got
 
+    struct listener_check *listener_check;               // on the signal loop
     struct problem_watch broker_watch, controller_watch; // each on the loop of its half
 
     // access control

@@ -6,6 +6,8 @@
 
 #include "core/base/mem.h"
 #include "raft/voter_set.h"
+#include "core/server/controller_client/listener_check.h"
+#include "core/metadata/controller_listeners.h"
 
 void server_set_kraft_version(struct server *s, int16_t level)
 {
@@ -26,9 +28,10 @@ static struct known_voter known(node_id id, struct uuid directory_id, struct sli
     return v;
 }
 
-static struct known_voter known_of(const struct quorum_voter *v)
+static struct known_voter known_of(const struct server *s, const struct quorum_voter *v)
 {
-    return known(v->id, v->directory_id, slice_str(v->endpoints[0].host), v->endpoints[0].port);
+    const struct quorum_endpoint *e = quorum_voter_to_dial(v, s->to_controllers.listener);
+    return known(v->id, v->directory_id, slice_str(e->host), e->port);
 }
 
 void server_voters_init(struct server *s)
@@ -36,6 +39,7 @@ void server_voters_init(struct server *s)
     struct known_voter voters[QUORUM_SERVERS_MAX];
     unsigned count = 0;
     s->voters = voter_directory_create(s->places, s->places_count, &s->to_controllers);
+    s->listener_check = listener_check_create(server_signal_loop(s), s->log, s->voters, s->config->id);
     voter_directory_load(s->voters, s->opts.fs, s->config->metadata_log_dir);
     for (uint32_t i = 0; i < s->listeners_count; i++)
         s->listeners[i].request.voters = s->voters;
@@ -55,7 +59,7 @@ void server_voters_from_quorum(void *server)
     quorum_describe(controller_node_quorum(s->controller), d);
     for (uint32_t i = 0; i < d->members_count; i++)
         if (d->members[i].is_voter)
-            voters[count++] = known_of(&d->members[i].voter);
+            voters[count++] = known_of(s, &d->members[i].voter);
     mem_free(d);
     if (count > 0)
         voter_directory_set(s->voters, voters, count);
@@ -70,14 +74,16 @@ void server_voters_from_follower(struct server *s, const struct metadata_followe
     unsigned count = 0;
     for (uint32_t i = 0; set && i < set->count; i++)
         if (set->servers[i].role == RAFT_VOTER)
-            voters[count++] = known_of(&set->servers[i].voter);
+            voters[count++] = known_of(s, &set->servers[i].voter);
     if (count > 0) {
         server_set_kraft_version(s, 1);
     } else if (!s->config->is_controller && s->config->voters_count == 0) {
         for (const struct image_controller *c = NULL;
-             count < QUORUM_SERVERS_MAX && (c = image_controller_next(image, c)) != NULL;)
-            if (c->endpoints_count > 0)
-                voters[count++] = known(c->id, UUID_ZERO, c->endpoints[0].host, c->endpoints[0].port);
+             count < QUORUM_SERVERS_MAX && (c = image_controller_next(image, c)) != NULL;) {
+            const struct image_endpoint *e = controller_listener_to_dial(c, s->to_controllers.listener);
+            if (e)
+                voters[count++] = known(c->id, UUID_ZERO, e->host, e->port);
+        }
     }
     if (count > 0)
         voter_directory_set(s->voters, voters, count);

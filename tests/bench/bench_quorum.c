@@ -189,12 +189,12 @@ static void start(struct node_task *t)
                             .id = m->id,
                             .directory_id = voter(m->id).directory_id,
                             .hooks = {.data = m, .on_leadership = on_leadership, .stopped = stopped}};
-    o.endpoint = voter(m->id).endpoints[0];
+    o.endpoints[o.endpoints_count++] = voter(m->id).endpoints[0];
     if (quorum_create(&o, &m->q, &msg) != 0) {
         fprintf(stderr, "node %d: %s\n", m->id, msg.text);
         exit(1);
     }
-    struct node_listen_opts lo = {.host = o.endpoint.host,
+    struct node_listen_opts lo = {.host = o.endpoints[0].host,
                                   .port = PORT,
                                   .loops = &m->loop,
                                   .loops_count = 1,

@@ -40,7 +40,9 @@ int load_properties(const char *path, struct config_values *values, struct errms
 
 static bool needs_host_name(const struct server_config *c)
 {
-    bool needed = c->is_controller && c->controller_advertised.host.len == 0;
+    bool needed = false;
+    for (uint32_t i = 0; i < c->controller_advertised_count; i++)
+        needed |= c->controller_advertised[i].host.len == 0;
     for (uint32_t i = 0; i < c->advertised_count; i++)
         needed |= c->advertised[i].host.len == 0;
     return needed;

@@ -25,8 +25,8 @@ static int find_partition(void *data, const char *name, bool is_dir)
 
 static bool is_own_address(const struct server_config *c, const struct config_voter *at)
 {
-    return at->port == c->controller_advertised.port &&
-           (slice_equal(at->host, c->controller_advertised.host) || slice_equal_str(at->host, "localhost") ||
+    return at->port == c->controller_advertised->port &&
+           (slice_equal(at->host, c->controller_advertised->host) || slice_equal_str(at->host, "localhost") ||
             slice_equal_str(at->host, "127.0.0.1"));
 }
 

@@ -64,7 +64,7 @@ static int check_config(const struct recovery *r, struct errmsg *msg)
     if (!c->is_controller)
         return err_set(msg, ERR_INVALID, "node %d is not a controller: run this on the one that is to lead",
                        c->id);
-    if (c->controller_advertised.port == 0 || c->controller_advertised.host.len == 0)
+    if (c->controller_advertised->port == 0 || c->controller_advertised->host.len == 0)
         return err_set(msg, ERR_INVALID, "the controller listener needs a fixed port and a host name");
     if (r->restore && c->recovery_wait_ms == 0)
         return err_set(
@@ -274,7 +274,7 @@ static int choose_voters(struct recovery *r, struct raft_founding *f, struct err
         err = set_voter(r, &voters[i], c->voters[i].id, c->voters[i].host, c->voters[i].port, msg);
     if (!f->dynamic)
         return err;
-    err = set_voter(r, voters, c->id, c->controller_advertised.host, c->controller_advertised.port, msg);
+    err = set_voter(r, voters, c->id, c->controller_advertised->host, c->controller_advertised->port, msg);
     voters->directory_id = r->local->directory_id;
     voters->kraft_version_max = 1;
     return err;

@@ -173,7 +173,7 @@ static int make_voters(struct work *w, struct errmsg *msg)
     if (!w->o->standalone) {
         return 0;
     }
-    const struct config_endpoint *e = &w->c->controller_advertised;
+    const struct config_endpoint *e = w->c->controller_advertised;
     if (e->port == 0) {
         return err_set(msg, ERR_INVALID, "--standalone needs a fixed port: listener %s has port 0",
                        (const char *)e->name.data);

@@ -7,6 +7,7 @@
 #include "tools/cli/client_properties.h"
 #include "tools/cli/load_config.h"
 #include "tools/kraft-format/survey.h"
+#include "core/metadata/controller_listeners.h"
 
 #define DIAL_MS 3000 // for each address, since dead machines are expected
 #define AGAIN_PAUSE_US 250000
@@ -224,9 +225,12 @@ static void ask_controller(struct survey *s, node_id id, struct slice host, uint
 
 static void ask_nodes_of(struct survey *s, const struct image *image)
 {
-    for (const struct image_controller *c = NULL; (c = image_controller_next(image, c)) != NULL;)
-        if (c->endpoints_count > 0)
-            ask_controller(s, c->id, c->endpoints[0].host, c->endpoints[0].port);
+    for (const struct image_controller *c = NULL; (c = image_controller_next(image, c)) != NULL;) {
+        const struct image_endpoint *e =
+            controller_listener_to_dial(c, s->local->config->controller_listener_names[0]);
+        if (e)
+            ask_controller(s, c->id, e->host, e->port);
+    }
     for (const struct image_broker *b = NULL; (b = image_broker_next(image, b)) != NULL;)
         ask_broker(s, b);
 }
@@ -252,7 +256,7 @@ static void ask_configured(struct survey *s)
     for (uint32_t i = 0; i < c->bootstrap_count; i++) {
         const struct config_voter *v = &c->bootstrap[i];
         bool own =
-            v->port == c->controller_advertised.port && slice_equal(v->host, c->controller_advertised.host);
+            v->port == c->controller_advertised->port && slice_equal(v->host, c->controller_advertised->host);
         if (!own || s->local->running)
             ask_controller(s, -1, v->host, v->port);
     }

@@ -40,12 +40,13 @@ static bool is_known(const struct probe *p)
 {
     struct controller_node *cn = p->search->cn;
     struct quorum_description *d = mem_alloc(sizeof *d);
+    struct slice listener = slice_str(p->search->directory->security->listener);
     struct quorum_endpoint at;
     bool known = false;
     quorum_describe(cn->quorum, d);
     for (const struct quorum_member *m = d->members; m < d->members + d->members_count; m++)
         if (quorum_link_to(cn->quorum, m->voter.id) != QUORUM_LINK_DOWN &&
-            quorum_endpoint_of(cn->quorum, m->voter.id, &at))
+            quorum_endpoint_of(cn->quorum, m->voter.id, listener, &at))
             known |= at.port == p->at.port && strcmp(at.host, p->at.host) == 0;
     mem_free(d);
     return known;

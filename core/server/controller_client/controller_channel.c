@@ -323,6 +323,10 @@ static bool take_probe(struct controller_channel *ch, const struct kp_describe_c
         if (e.id == a->controller_id)
             *active = e;
     }
+    // A static voter knows the others only by the listener that it dials itself, until they have registered.
+    for (unsigned k = 0; k < ch->known_count && active->id < 0; k++)
+        if (ch->known[k].fixed && ch->known[k].id == a->controller_id)
+            *active = ch->known[k];
     return true;
 }
 
@@ -668,6 +672,11 @@ void controller_channel_hold(struct controller_channel *ch, bool held)
         start_over(ch);
     else if (ch->queue.head)
         channel_advance(ch);
+}
+
+const char *controller_channel_listener(const struct controller_channel *ch)
+{
+    return ch->voters->security->listener;
 }
 
 uint32_t controller_channel_connection(const struct controller_channel *ch)

@@ -102,6 +102,8 @@ void controller_channel_require_term(struct controller_channel *ch, leader_epoch
 void controller_channel_allow_standby(struct controller_channel *ch);
 // A held channel has no connection. Its requests wait, up to their deadlines.
 void controller_channel_hold(struct controller_channel *ch, bool held);
+// The name of the controllers' listener that it dials.
+const char *controller_channel_listener(const struct controller_channel *ch);
 // Changes with every new connection.
 uint32_t controller_channel_connection(const struct controller_channel *ch);
 // The active controller as last seen; -1 none.

@@ -20,6 +20,7 @@
 
 struct controller_membership {
     struct controller_membership_opts opts; // as given
+    struct quorum_endpoint *endpoints;      // copy of opts.endpoints
     struct quorum_description *seen;        // scratch: the configuration
     struct channel_request request;         // the one request
     bool in_flight;                         // it is under way
@@ -35,18 +36,16 @@ static int encode_update(struct channel_request *r, int16_t version, struct aren
 {
     struct controller_membership *m = FROM(r, request);
     struct kp_update_raft_voter_request q;
-    struct kp_update_raft_voter_request_listener l;
+    struct kp_update_raft_voter_request_listener listeners[QUORUM_ENDPOINTS_MAX];
     kp_update_raft_voter_request_init(&q);
-    kp_update_raft_voter_request_listener_init(&l);
     q.cluster_id = slice_str(m->opts.cluster_id);
     q.current_leader_epoch = quorum_term(m->opts.quorum); // it may have waited for a controller
     q.voter_id = m->opts.id;
     q.voter_directory_id = m->opts.directory_id;
-    q.listeners = &l;
-    q.listeners_count = 1;
-    l.name = m->opts.endpoint->name;
-    l.host = m->opts.endpoint->host;
-    l.port = m->opts.endpoint->port;
+    q.listeners = listeners;
+    for (const struct quorum_endpoint *e = m->endpoints; e < m->endpoints + m->opts.endpoints_count; e++)
+        listeners[q.listeners_count++] = (struct kp_update_raft_voter_request_listener){
+            .name = slice_str(e->name), .host = slice_str(e->host), .port = e->port};
     q.kraft_version_feature.max_supported_version = KRAFT_VERSION_MAX;
     return kp_update_raft_voter_request_encode(&q, out, version);
 }
@@ -81,18 +80,16 @@ static int encode_join(struct channel_request *r, int16_t version, struct arena 
 {
     struct controller_membership *m = FROM(r, request);
     struct kp_add_raft_voter_request q;
-    struct kp_add_raft_voter_request_listener l;
+    struct kp_add_raft_voter_request_listener listeners[QUORUM_ENDPOINTS_MAX];
     kp_add_raft_voter_request_init(&q);
-    kp_add_raft_voter_request_listener_init(&l);
     q.cluster_id = slice_str(m->opts.cluster_id);
     q.timeout_ms = JOIN_TIMEOUT_MS;
     q.voter_id = m->opts.id;
     q.voter_directory_id = m->opts.directory_id;
-    q.listeners = &l;
-    q.listeners_count = 1;
-    l.name = m->opts.endpoint->name;
-    l.host = m->opts.endpoint->host;
-    l.port = m->opts.endpoint->port;
+    q.listeners = listeners;
+    for (const struct quorum_endpoint *e = m->endpoints; e < m->endpoints + m->opts.endpoints_count; e++)
+        listeners[q.listeners_count++] = (struct kp_add_raft_voter_request_listener){
+            .name = slice_str(e->name), .host = slice_str(e->host), .port = e->port};
     return kp_add_raft_voter_request_encode(&q, out, version);
 }
 
@@ -128,6 +125,17 @@ static const struct quorum_member *own(const struct controller_membership *m)
     return NULL;
 }
 
+// In any order, because Kafka keeps none.
+static bool has_own_endpoints(const struct controller_membership *m, const struct quorum_voter *v)
+{
+    for (const struct quorum_endpoint *e = m->endpoints; e < m->endpoints + m->opts.endpoints_count; e++) {
+        const struct quorum_endpoint *known = quorum_voter_to_dial(v, e->name);
+        if (known->port != e->port || strcmp(known->host, e->host) != 0 || strcmp(known->name, e->name) != 0)
+            return false;
+    }
+    return v->endpoints_count == m->opts.endpoints_count;
+}
+
 static void look(struct node_timer *t)
 {
     struct controller_membership *m = FROM(t, timer);
@@ -138,11 +146,7 @@ static void look(struct node_timer *t)
     if (m->seen->kraft_version == 0)
         return;
     const struct quorum_member *self = own(m);
-    const struct quorum_endpoint *e =
-        self && self->voter.endpoints_count > 0 ? &self->voter.endpoints[0] : NULL;
-    bool moved =
-        self && self->is_voter && m->seen->leader >= 0 &&
-        (!e || e->port != m->opts.endpoint->port || !slice_equal_str(m->opts.endpoint->host, e->host));
+    bool moved = self && self->is_voter && m->seen->leader >= 0 && !has_own_endpoints(m, &self->voter);
     if (moved && !quorum_may_be_clone(m->opts.quorum))
         send(m, false);
     else if (!self && m->opts.auto_join)
@@ -153,6 +157,7 @@ struct controller_membership *controller_membership_create(const struct controll
 {
     struct controller_membership *m = mem_zalloc(sizeof *m);
     m->opts = *opts;
+    m->endpoints = mem_dup(opts->endpoints, opts->endpoints_count * sizeof *opts->endpoints);
     m->seen = mem_zalloc(sizeof *m->seen);
     m->timer.fire = look;
     node_timer_start(opts->loop, &m->timer, LOOK_MS);
@@ -164,6 +169,7 @@ void controller_membership_free(struct controller_membership *m)
     if (m->in_flight)
         controller_channel_cancel(m->opts.channel, &m->request);
     node_timer_stop(m->opts.loop, &m->timer);
+    mem_free(m->endpoints);
     mem_free(m->seen);
     mem_free(m);
 }

@@ -36,7 +36,6 @@ static int encode(struct channel_request *cr, int16_t version, struct arena *are
 {
     struct controller_registration *r = FROM(cr, request);
     struct kp_controller_registration_request q;
-    struct kp_controller_registration_request_listener l;
     int32_t count = 0;
     const char *separate = r->opts.is_separate
                                ? arena_printf(arena, FEATURE_SEPARATE "%s", r->opts.rack ? r->opts.rack : "")
@@ -44,15 +43,14 @@ static int encode(struct channel_request *cr, int16_t version, struct arena *are
     const struct feature_range *ranges =
         node_features(arena, r->opts.file, r->opts.boot_id, separate, &count);
     kp_controller_registration_request_init(&q);
-    kp_controller_registration_request_listener_init(&l);
     q.controller_id = r->opts.id;
     q.incarnation_id = r->incarnation;
-    q.listeners = &l;
-    q.listeners_count = 1;
-    l.name = r->opts.endpoint->name;
-    l.host = r->opts.endpoint->host;
-    l.port = r->opts.endpoint->port;
-    l.security_protocol = (int16_t)r->opts.endpoint->security;
+    q.listeners = arena_alloc(arena, r->opts.endpoints_count * sizeof *q.listeners);
+    for (uint32_t i = 0; i < r->opts.endpoints_count; i++) {
+        const struct config_endpoint *e = &r->opts.endpoints[i];
+        q.listeners[q.listeners_count++] = (struct kp_controller_registration_request_listener){
+            .name = e->name, .host = e->host, .port = e->port, .security_protocol = (int16_t)e->security};
+    }
     q.features = arena_alloc(arena, ((size_t)count + 1) * sizeof *q.features);
     for (int32_t i = 0; i < count; i++) {
         struct kp_controller_registration_request_feature *f = &q.features[q.features_count++];

@@ -14,16 +14,17 @@ struct image;
 struct log_sink;
 
 struct controller_registration_opts {
-    struct node *node;                      // the world
-    struct node_loop *loop;                 // controller loop
-    struct log_sink *log;                   // may be NULL
-    struct controller_channel *channel;     // on that loop; outlives this
-    const struct config_values *file;       // this node's; may be NULL
-    uint64_t boot_id;                       // of the machine; 0: not known
-    node_id id;                             // node.id
-    bool is_separate;                       // this node is no broker
-    const char *rack;                       // broker.rack; may be NULL; constant
-    const struct config_endpoint *endpoint; // as others reach it; constant
+    struct node *node;                       // the world
+    struct node_loop *loop;                  // controller loop
+    struct log_sink *log;                    // may be NULL
+    struct controller_channel *channel;      // on that loop; outlives this
+    const struct config_values *file;        // this node's; may be NULL
+    uint64_t boot_id;                        // of the machine; 0: not known
+    node_id id;                              // node.id
+    bool is_separate;                        // this node is no broker
+    const char *rack;                        // broker.rack; may be NULL; constant
+    const struct config_endpoint *endpoints; // its listeners as others reach them; constant
+    uint32_t endpoints_count;                // of them
 };
 
 struct controller_registration *

@@ -10,6 +10,7 @@ server_sources += files(
   'forward.c',
   'internal_topics.c',
   'kafka_probe.c',
+  'listener_check.c',
   'load_reports.c',
   'log_reports.c',
   'login_reports.c',

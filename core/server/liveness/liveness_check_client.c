@@ -15,6 +15,7 @@
 #include "core/protocol/gen/roll_call_response.h"
 #include "core/server/link/peer_line.h"
 #include "core/server/liveness/reach.h"
+#include "core/metadata/controller_listeners.h"
 
 #define CONTROLLERS_MAX 32             // more than any quorum has
 #define TIMEOUT_MS 2000                // for each step of a dial, and for a response that is due
@@ -180,7 +181,7 @@ static void announce_targets(struct liveness_check_client *c)
 static struct target target_of(const struct liveness_check_client *c,
                                const struct image_controller *controller)
 {
-    const struct image_endpoint *e = &controller->endpoints[0];
+    const struct image_endpoint *e = controller_listener_to_dial(controller, c->opts.security->listener);
     struct target target = {.at = {.id = controller->id, .port = e->port},
                             .incarnation = controller->incarnation};
     if (e->host.len > 0 && e->host.len < sizeof target.at.host)

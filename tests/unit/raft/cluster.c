@@ -170,7 +170,7 @@ static void start_inside(void *data)
                                       .is_missing = is_missing,
                                       .on_cut_off = on_cut_off,
                                       .stopped = on_stopped}};
-    o.endpoint = cluster_voter(c, s->number).endpoints[0];
+    o.endpoints[o.endpoints_count++] = cluster_voter(c, s->number).endpoints[0];
     struct quorum *q = NULL;
     s->create_err = quorum_create(&o, &q, &s->why);
     if (s->create_err)
@@ -178,7 +178,7 @@ static void start_inside(void *data)
     s->q = q;
     cluster_check_start(s);
     struct node_listen_opts lo = {.host = "",
-                                  .port = o.endpoint.port,
+                                  .port = o.endpoints[0].port,
                                   .loops = &s->loop,
                                   .loops_count = 1,
                                   .limits = {.frame_bytes_max = QUORUM_FRAME_BYTES_MAX},

@@ -71,6 +71,29 @@ static void a_found_leader_is_replaced_before_the_election_timeout(void **state)
     cluster_free(c);
 }
 
+// The lists of static voters differ while the quorum moves to another listener.
+static void a_static_voter_keeps_its_own_addresses_after_a_snapshot(void **state)
+{
+    struct cluster *c = cluster_new(9, &(struct cluster_opts){.voters = 3, .snapshot_bytes = 20000});
+    cluster_start_all(c);
+    cluster_settle(c, 10000);
+    unsigned down = cluster_active(c) == 0 ? 1 : 0, other = 3 - down - (unsigned)cluster_active(c);
+    cluster_crash(c, down, false);
+    for (int i = 0; i < 140; i++) { // more than is kept for members that lag a little
+        assert_int_equal(cluster_propose_bytes(c, 30000), 0);
+        cluster_run(c, 50);
+    }
+    c->servers[other].port = CLUSTER_PORT + 1; // in the list that `down` starts with
+    cluster_start(c, down);
+    c->servers[other].port = 0;
+    cluster_settle(c, 20000);
+    struct quorum_endpoint e;
+    assert_true(quorum_log_start(c->servers[down].q) > 0);
+    assert_true(quorum_endpoint_of(c->servers[down].q, (node_id)other, SLICE_LIT("CONTROLLER"), &e));
+    assert_int_equal(e.port, CLUSTER_PORT + 1);
+    cluster_free(c);
+}
+
 TEST_GROUP("voter_search")
 {
     const struct CMUnitTest tests[] = {
@@ -78,6 +101,7 @@ TEST_GROUP("voter_search")
         cmocka_unit_test(a_voter_warns_until_a_majority_is_found),
         cmocka_unit_test(without_the_new_addresses_every_voter_warns),
         cmocka_unit_test(a_found_leader_is_replaced_before_the_election_timeout),
+        cmocka_unit_test(a_static_voter_keeps_its_own_addresses_after_a_snapshot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

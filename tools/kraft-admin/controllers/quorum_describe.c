@@ -59,13 +59,17 @@ static int print(struct admin *a, node_id leader, leader_epoch epoch, log_offset
                        &view);
 }
 
+// All its listeners, written as in server.properties.
 static const char *address_of(struct admin *a, const struct kp_describe_quorum_response *r, node_id id)
 {
-    for (const struct kp_describe_quorum_response_node *n = r->nodes; n < r->nodes + r->nodes_count; n++)
-        if (n->node_id == id && n->listeners_count > 0)
-            return arena_printf(&a->arena, SLICE_FMT "://" SLICE_FMT ":%u", SLICE_ARG(n->listeners[0].name),
-                                SLICE_ARG(n->listeners[0].host), n->listeners[0].port);
-    return NULL;
+    const char *text = NULL;
+    for (const struct kp_describe_quorum_response_node *n = r->nodes; !text && n < r->nodes + r->nodes_count;
+         n++)
+        for (int32_t i = 0; n->node_id == id && i < n->listeners_count; i++)
+            text = arena_printf(&a->arena, "%s%s" SLICE_FMT "://" SLICE_FMT ":%u", text ? text : "",
+                                text ? "," : "", SLICE_ARG(n->listeners[i].name),
+                                SLICE_ARG(n->listeners[i].host), n->listeners[i].port);
+    return text;
 }
 
 static json_t *replica_json(struct admin *a, const struct kp_describe_quorum_response *r,

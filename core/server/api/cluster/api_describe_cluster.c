@@ -9,6 +9,7 @@
 #include "core/server/api/cluster_view.h"
 #include "core/server/active/controller_node.h"
 #include "core/server/liveness/reach.h"
+#include "core/metadata/controller_listeners.h"
 
 enum endpoint_type { ENDPOINT_BROKERS = 1, ENDPOINT_CONTROLLERS = 2 };
 
@@ -121,25 +122,26 @@ void api_describe_cluster_on_broker(struct request *rq)
     }
 }
 
-// What is registered of this controller may be where it was before it moved: it is reached where it was asked
-// now, and must be found there to register anew.
-static void show_own_endpoint(struct request *rq, struct kp_describe_cluster_response *out)
+// A controller is shown with the listener that was asked: as it has registered it, else as the quorum knows
+// it. A node that looks for the active controller must find it before anybody is registered.
+//
+// This controller may have moved since it registered, or renamed its listener. It must be found where it is
+// now to register anew, so for itself the order is the reverse.
+static void add_controller(struct request *rq, const struct image *image, node_id id,
+                           struct kp_describe_cluster_response *out)
 {
-    struct quorum_endpoint *own = arena_alloc(&rq->arena, sizeof *own);
-    node_id id = rq->listener->node_id;
-    if (!quorum_endpoint_of(controller_node_quorum(rq->listener->controller_node), id, own) ||
-        !slice_equal_str(rq->ctx->listener_name, own->name))
-        return;
-    for (int32_t i = 0; i < out->brokers_count; i++) {
-        if (out->brokers[i].broker_id == id) {
-            out->brokers[i].host = slice_str(own->host);
-            out->brokers[i].port = own->port;
-        }
-    }
+    const struct image_controller *c = image_controller(image, id);
+    const struct image_endpoint *registered = c ? controller_listener_named(c, rq->ctx->listener_name) : NULL;
+    struct quorum_endpoint *e = arena_alloc(&rq->arena, sizeof *e);
+    if ((!registered || id == rq->listener->node_id) &&
+        quorum_endpoint_of(controller_node_quorum(rq->listener->controller_node), id, rq->ctx->listener_name,
+                           e))
+        add(out, id, &(struct image_endpoint){.host = slice_str(e->host), .port = e->port}, SLICE_NULL,
+            false);
+    else if (registered)
+        add(out, id, registered, SLICE_NULL, false);
 }
 
-// A controller is shown at the endpoint that it registered, else at the one that the quorum knows of it: a
-// node that looks for the active controller must find it before anybody is registered.
 static void describe_controllers(struct request *rq, const struct image *image,
                                  struct kp_describe_cluster_response *out)
 {
@@ -153,18 +155,11 @@ static void describe_controllers(struct request *rq, const struct image *image,
     out->brokers = arena_alloc(&rq->arena, (n + 1) * sizeof *out->brokers);
     for (const struct image_controller *c = image_controller_next(image, NULL); c != NULL;
          c = image_controller_next(image, c)) {
-        for (int32_t i = 0; i < c->endpoints_count; i++) {
-            if (slice_equal(c->endpoints[i].name, rq->ctx->listener_name)) {
-                add(out, c->id, &c->endpoints[i], SLICE_NULL, false);
-                break;
-            }
-        }
+        add_controller(rq, image, c->id, out);
     }
     for (uint32_t i = 0; i < d->members_count; i++) {
-        const struct quorum_voter *v = &d->members[i].voter;
-        if (v->endpoints_count > 0 && image_controller(image, v->id) == NULL) {
-            struct image_endpoint e = {.host = slice_str(v->endpoints[0].host), .port = v->endpoints[0].port};
-            add(out, v->id, &e, SLICE_NULL, false);
+        if (image_controller(image, d->members[i].voter.id) == NULL) {
+            add_controller(rq, image, d->members[i].voter.id, out);
         }
     }
 }
@@ -199,7 +194,6 @@ void api_describe_cluster(struct request *rq)
         return;
     }
     describe_controllers(rq, request_image(rq), &out);
-    show_own_endpoint(rq, &out);
     out.controller_id = rq->listener->controller_id != NULL ? rq->listener->controller_id(rq) : -1;
     name_releases(rq, in, &out);
     if (controller_node_followed_leader(rq->listener->controller_node) >= 0)

@@ -62,7 +62,7 @@ static void answer_top(struct request *rq, enum kafka_error error)
     REQUEST_REPLY(rq, fetch_response, &out);
 }
 
-// Tells who leads, with an address from v16 on.
+// Tells who leads, and from v16 on where it has the listener that was asked.
 static void add_leader(struct metadata_fetch *f, struct kp_fetch_response *out,
                        struct kp_fetch_response_partition_data *p)
 {
@@ -70,7 +70,7 @@ static void add_leader(struct metadata_fetch *f, struct kp_fetch_response *out,
     struct quorum_endpoint *e = arena_alloc(&f->rq->arena, sizeof *e);
     p->current_leader.leader_id = quorum_leader(q);
     p->current_leader.leader_epoch = quorum_term(q);
-    if (quorum_leader(q) < 0 || !quorum_endpoint_of(q, quorum_leader(q), e))
+    if (quorum_leader(q) < 0 || !quorum_endpoint_of(q, quorum_leader(q), f->rq->ctx->listener_name, e))
         return;
     out->node_endpoints = arena_alloc(&f->rq->arena, sizeof *out->node_endpoints);
     out->node_endpoints_count = 1;

@@ -4,6 +4,21 @@
 #include "core/protocol/gen/observe_quorum_request.h"
 #include "core/protocol/gen/observe_quorum_response.h"
 #include "core/server/api/controller_api.h"
+#include "core/config/server_config.h"
+#include "core/server/active/controller_node_priv.h"
+
+// A new voter is added with the listener that this leader dials, and then publishes the others by itself.
+static struct slice listener_to_dial(struct request *rq, const struct kp_observe_quorum_request *in)
+{
+    const struct server_config *config = rq->listener->controller_node->opts.config;
+    struct slice prefix = slice_str(arena_printf(&rq->arena, "%s://", config->controller_listener_names[0]));
+    for (int32_t i = 0; i < in->other_listeners_count; i++) {
+        struct slice other = in->other_listeners[i];
+        if (other.len > prefix.len && slice_equal(slice_of(other.data, prefix.len), prefix))
+            return other;
+    }
+    return in->listener;
+}
 
 static enum kafka_error observe(struct request *rq, const struct kp_observe_quorum_request *in,
                                 struct kp_observe_quorum_response *out)
@@ -11,7 +26,8 @@ static enum kafka_error observe(struct request *rq, const struct kp_observe_quor
     struct controller_node *cn = rq->listener->controller_node;
     if (!slice_equal_str(in->cluster_id, rq->listener->cluster_id))
         return KE_INCONSISTENT_CLUSTER_ID;
-    if (in->node_id < 0 || in->listener.len >= CONTROLLER_LISTENER_BYTES)
+    struct slice listener = listener_to_dial(rq, in);
+    if (in->node_id < 0 || listener.len >= CONTROLLER_LISTENER_BYTES)
         return KE_INVALID_REQUEST;
     if (!controller_node_is_serving(cn))
         return KE_NOT_CONTROLLER;
@@ -28,7 +44,7 @@ static enum kafka_error observe(struct request *rq, const struct kp_observe_quor
     if (in->node_id == d->leader && uuid_equal(in->directory_id, controller_node_directory_id(cn)))
         controller_node_observe_twin(cn);
     if (!out->is_voter)
-        controller_node_observe_controller(cn, in->node_id, in->directory_id, in->listener, in->was_voter);
+        controller_node_observe_controller(cn, in->node_id, in->directory_id, listener, in->was_voter);
     return KE_NONE;
 }
 

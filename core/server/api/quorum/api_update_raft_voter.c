@@ -15,7 +15,7 @@ static void answer(struct request *rq, enum kafka_error error)
     out.error_code = (int16_t)error;
     out.current_leader.leader_id = quorum_leader(q);
     out.current_leader.leader_epoch = quorum_term(q);
-    if (quorum_leader(q) >= 0 && quorum_endpoint_of(q, quorum_leader(q), e)) {
+    if (quorum_leader(q) >= 0 && quorum_endpoint_of(q, quorum_leader(q), rq->ctx->listener_name, e)) {
         out.current_leader.host = slice_str(e->host);
         out.current_leader.port = e->port;
     }

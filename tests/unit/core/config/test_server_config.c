@@ -91,7 +91,7 @@ static void a_combined_node_from_a_usual_file(void **state)
     assert_int_equal(c->advertised_count, 1);
     assert_int_equal(c->advertised[0].port, 9092);
     assert_string_equal((const char *)c->controller_listener->name.data, "CONTROLLER");
-    assert_int_equal(c->controller_advertised.port, 9093);
+    assert_int_equal(c->controller_advertised->port, 9093);
     assert_string_equal(c->inter_broker_listener, "PLAINTEXT");
     assert_int_equal(c->voters_count, 0);
     assert_int_equal(c->bootstrap_count, 1);
@@ -125,7 +125,27 @@ static void a_broker_and_a_controller_apart(void **state)
         NULL, NULL);
     assert_non_null(c);
     assert_int_equal(c->advertised_count, 0);
-    assert_true(slice_equal_str(c->controller_advertised.host, "c1.example"));
+    assert_true(slice_equal_str(c->controller_advertised->host, "c1.example"));
+    server_config_free(c);
+}
+
+static void controller_listeners_are_advertised_in_the_order_of_their_names(void **state)
+{
+    struct server_config *c =
+        make("process.roles=controller\nnode.id=1\nlisteners=OLD://0.0.0.0:9093,NEW://:9094\n"
+             "advertised.listeners=NEW://c1.example:19094\ncontroller.listener.names=new,OLD,NEW\n"
+             "listener.security.protocol.map=OLD:PLAINTEXT,NEW:SSL\n"
+             "controller.quorum.bootstrap.servers=c1.example:19094\n",
+             NULL, NULL);
+    assert_non_null(c);
+    server_config_set_host(c, "machine.example");
+    assert_int_equal(c->controller_listener->port, 9094);
+    assert_int_equal(c->controller_advertised_count, 2);
+    assert_int_equal(c->controller_advertised[0].port, 19094);
+    assert_int_equal(c->controller_advertised[0].security, SECURITY_SSL);
+    assert_true(slice_equal_str(c->controller_advertised[0].host, "c1.example"));
+    assert_true(slice_equal_str(c->controller_advertised[1].name, "OLD"));
+    assert_true(slice_equal_str(c->controller_advertised[1].host, "machine.example"));
     server_config_free(c);
 }
 
@@ -138,7 +158,7 @@ static void a_listener_without_a_host_has_the_machines_name(void **state)
     assert_non_null(c);
     server_config_set_host(c, "machine.example");
     assert_string_equal((const char *)c->advertised[0].host.data, "machine.example");
-    assert_string_equal((const char *)c->controller_advertised.host.data, "machine.example");
+    assert_string_equal((const char *)c->controller_advertised->host.data, "machine.example");
     assert_int_equal(c->listeners[0].host.len, 0); // still every address
     server_config_free(c);
 }
@@ -338,6 +358,7 @@ TEST_GROUP("server_config")
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_combined_node_from_a_usual_file),
         cmocka_unit_test(a_broker_and_a_controller_apart),
+        cmocka_unit_test(controller_listeners_are_advertised_in_the_order_of_their_names),
         cmocka_unit_test(a_listener_without_a_host_has_the_machines_name),
         cmocka_unit_test(later_sources_win),
         cmocka_unit_test(variables_map_as_the_apache_image_does),
