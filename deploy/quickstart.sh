@@ -110,7 +110,7 @@ start_node() { # start_node ID
     local dir options=(--standalone)
     dir=$(node_dir "$1")
     [ "$nodes" -eq 1 ] || options=()
-    mkdir -p "$dir"
+    (umask o= && mkdir -p "$dir")
     next_http_port
     if ! is_kept "$1"; then
         write_config "$1" >"$(written_of "$1")"

@@ -23,6 +23,7 @@
 #include "core/base/cpu_yield.h"
 #include "core/base/hash.h"
 #include "core/base/mem.h"
+#include "storage/file_modes.h"
 #include "storage/vfs.h"
 #include "storage/vfs_memory.h"
 
@@ -165,7 +166,7 @@ static int posix_open(struct vfs *fs, const char *path, int flags, struct vfs_fi
         oflags |= O_TRUNC;
     int fd;
     do
-        fd = open(path, oflags, 0644);
+        fd = open(path, oflags, MODE_OF_FILE);
     while (fd < 0 && errno == EINTR);
     if (fd < 0)
         return posix_fail(msg, (flags & VFS_CREATE) ? "cannot create" : "cannot open", path);
@@ -412,7 +413,7 @@ static int posix_boot_id(struct vfs *fs, uint64_t *out)
 
 static int posix_mkdir(struct vfs *fs, const char *path)
 {
-    return mkdir(path, 0755) == 0 ? 0 : err_from_errno(errno);
+    return mkdir(path, MODE_OF_DIRECTORY) == 0 ? 0 : err_from_errno(errno);
 }
 
 static int posix_make_private(struct vfs *fs, const char *path)
@@ -502,7 +503,7 @@ static int posix_list(struct vfs *fs, const char *path, int (*each)(void *, cons
 
 static int posix_lock(struct vfs *fs, const char *path, struct vfs_file **out)
 {
-    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
+    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, MODE_OF_FILE);
     if (fd < 0)
         return err_from_errno(errno);
     if (flock(fd, LOCK_EX | LOCK_NB) != 0) {

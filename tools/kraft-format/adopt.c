@@ -70,7 +70,7 @@ static int inherit(const char *segment, const char *path)
     struct stat st;
     if (stat(segment, &st) != 0)
         return err_from_errno(errno);
-    (void)chmod(path, st.st_mode & ACCESSPERMS); // some file systems have no modes
+    (void)chmod(path, st.st_mode & (S_IRWXU | S_IRWXG)); // some file systems have no modes
     struct timespec times[2] = {st.st_atim, st.st_mtim};
     return utimensat(AT_FDCWD, path, times, 0) == 0 ? 0 : err_from_errno(errno);
 }

@@ -12,6 +12,7 @@
 #include "core/base/mem.h"
 #include "core/base/shell_word.h"
 #include "core/base/uuid.h"
+#include "storage/file_modes.h"
 #include "tools/cli/load_config.h"
 #include "tools/kraft-format/format.h"
 
@@ -38,9 +39,9 @@ struct uuid format_random_uuid(void *data)
     return id;
 }
 
-static int make_one(const char *path, struct errmsg *msg)
+static int make_one(const char *path, mode_t mode, struct errmsg *msg)
 {
-    if (mkdir(path, 0755) == 0) {
+    if (mkdir(path, mode) == 0) {
         return 0;
     }
     struct stat st;
@@ -82,10 +83,11 @@ int format_make_directory(const char *path, struct errmsg *msg)
     int rc = 0;
     for (char *p = copy + 1; *copy && rc == 0; p++) {
         if (*p == '/' || *p == '\0') {
+            bool is_last = p[strspn(p, "/")] == '\0';
             char kept = *p;
             *p = '\0';
             owner = stat(copy, &status) == 0 ? status.st_uid : owner;
-            rc = make_one(copy, msg);
+            rc = make_one(copy, is_last ? MODE_OF_DIRECTORY : MODE_OF_PARENT, msg);
             *p = kept;
             if (kept == '\0') {
                 break;

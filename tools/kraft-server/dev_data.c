@@ -17,6 +17,7 @@
 
 #include "core/base/mem.h"
 #include "core/base/path.h"
+#include "storage/file_modes.h"
 #include "tools/kraft-format/format.h"
 
 #define MARK_NAME "dev-cluster" // one line: the number of nodes, a space and the cluster id
@@ -115,7 +116,7 @@ static int open_mark(struct dev_data *d, const char *path, struct errmsg *msg)
 {
     struct vfs *fs = vfs_posix();
     bool is_empty = fs->ops->list(fs, d->path, find_foreign_cb, NULL) == 0;
-    d->hold = open(path, O_RDWR | O_CLOEXEC | (is_empty ? O_CREAT : 0), 0644);
+    d->hold = open(path, O_RDWR | O_CLOEXEC | (is_empty ? O_CREAT : 0), MODE_OF_FILE);
     if (d->hold < 0 && errno == ENOENT)
         return err_set(msg, ERR_EXISTS,
                        "%s holds files that --dev has not made: give --data a new or empty directory",

@@ -14,6 +14,7 @@
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/gen/describe_replicas_request.h"
 #include "core/protocol/gen/describe_replicas_response.h"
+#include "storage/file_modes.h"
 #include "tools/client/kclient.h"
 
 #define JOIN_TIMEOUT_MS 3000   // for each controller
@@ -70,8 +71,9 @@ static void make_parents(const char *directory)
 {
     char *path = mem_strdup(directory);
     for (char *slash = strchr(path, '/'); slash; slash = strchr(slash + 1, '/')) {
+        bool is_last = slash[strspn(slash, "/")] == 0;
         *slash = 0;
-        (void)mkdir(path, 0755);
+        (void)mkdir(path, is_last ? MODE_OF_DIRECTORY : MODE_OF_PARENT);
         *slash = '/';
     }
     mem_free(path);

@@ -16,6 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "storage/file_modes.h"
 #include "tools/kraft-server/systemd.h"
 
 #define LINE_BYTES 1536                        // time, level, component, message, fields, newline
@@ -177,7 +178,7 @@ static int open_file(const char *path)
 {
     if (strcmp(path, "-") == 0)
         return fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
-    return open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+    return open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, MODE_OF_FILE);
 }
 
 static void reopen_file(struct log_lines *l)
