@@ -28,8 +28,8 @@ static int read_locks(struct server_config *c, struct errmsg *msg)
     struct slice metrics = config__text(c, "kraft.http.metrics");
     h->tls = config__bool(c, "kraft.http.tls");
     h->metrics_locked = text_equal_fold(metrics, "token");
-    if (!h->metrics_locked && !text_equal_fold(metrics, "open"))
-        return err_set(msg, ERR_INVALID, "kraft.http.metrics is \"" SLICE_FMT "\": write open or token",
+    if (!h->metrics_locked && !text_equal_fold(metrics, "open") && !text_equal_fold(metrics, "auto"))
+        return err_set(msg, ERR_INVALID, "kraft.http.metrics is \"" SLICE_FMT "\": write auto, open or token",
                        SLICE_ARG(metrics));
     if (h->metrics_locked && h->token.len == 0)
         return err_set(msg, ERR_INVALID, "kraft.http.metrics is token: set kraft.http.token too");

@@ -88,9 +88,37 @@ static char *format_number(char *end, int64_t value)
     return end;
 }
 
+// Stands for any set of labels that the scraper may not see. The whole series is then left out, and so are
+// all others of its family but a total. Series without that label would collide, and a sum over some of them
+// would be wrong.
+static const char withheld_labels[] = "{}";
+
+static bool is_withheld(struct slice labels)
+{
+    return labels.data == (const uint8_t *)withheld_labels;
+}
+
+static bool is_name(const char *label)
+{
+    static const char *const names[] = {"topic", "group", "consumergroup", "user", "client_id"};
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        if (strcmp(label, names[i]) == 0)
+            return true;
+    return false;
+}
+
+// Counts the series if it is withheld.
+static bool withhold(struct exposition *e, struct slice labels)
+{
+    e->withheld += is_withheld(labels);
+    return is_withheld(labels);
+}
+
 // A set of labels is kept with its braces.
 struct slice exposition_label(struct exposition *e, struct slice labels, const char *name, struct slice value)
 {
+    if (is_withheld(labels) || (!e->shows_names && is_name(name)))
+        return slice_str(withheld_labels);
     char *start = arena_alloc(&e->arena, labels.len + strlen(name) + 2 * value.len + strlen("{=\"\"}"));
     char *at = mempcpy(start, labels.data, labels.len > 0 ? labels.len - 1 : 0);
     bool utf8 = slice_is_utf8(value);
@@ -117,6 +145,8 @@ struct slice exposition_number_label(struct exposition *e, struct slice labels, 
 
 static void add_sample(struct exposition *e, struct slice name, struct slice labels, int64_t value)
 {
+    if (withhold(e, labels))
+        return;
     char text[NUMBER_BYTES], *end = text + sizeof text, *start = format_number(end - 1, value) - 1;
     *start = ' ';
     end[-1] = '\n';
@@ -132,6 +162,8 @@ void exposition_sample(struct exposition *e, struct slice labels, int64_t value)
 
 void exposition_real(struct exposition *e, struct slice labels, double value)
 {
+    if (withhold(e, labels))
+        return;
     if (value == 0)
         exposition_sample(e, labels, 0);
     else if (isnan(value))
@@ -223,6 +255,8 @@ static struct slice suffixed(struct exposition *e, const char *suffix)
 void exposition_histogram(struct exposition *e, struct slice labels, const struct durations *all,
                           unsigned step)
 {
+    if (withhold(e, labels))
+        return;
     struct slice name = suffixed(e, "_bucket");
     uint64_t below = 0;
     for (unsigned bound = FIRST_BOUND_US, bucket = 0; bound <= LAST_BOUND_US; bound <<= step) {

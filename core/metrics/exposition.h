@@ -11,6 +11,8 @@
 struct exposition {
     struct monitor *monitor;
     struct strbuf *out;
+    bool shows_names;                   // else the series that name something are withheld
+    int64_t withheld;                   // so many
     struct arena arena;                 // freed after the scrape
     struct slice name;                  // of the current family
     const char *alias;                  // a second name under which the family is repeated; may be NULL
@@ -24,7 +26,8 @@ void exposition_family(struct exposition *e, const char *name, const char *help)
 void exposition_histogram_family(struct exposition *e, const char *name, const char *help);
 void exposition_end(struct exposition *e);
 
-// `labels` with one more; the value may be any bytes.
+// `labels` with one more; the value may be any bytes. A label that names what ACLs protect must be listed in
+// is_name.
 struct slice exposition_label(struct exposition *e, struct slice labels, const char *name,
                               struct slice value);
 struct slice exposition_number_label(struct exposition *e, struct slice labels, const char *name,

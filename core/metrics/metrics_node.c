@@ -191,9 +191,9 @@ static void write_key_sets(struct exposition *e)
     }
 }
 
-void metrics_render(struct monitor *m, struct strbuf *out)
+void metrics_render(struct monitor *m, bool shows_names, struct strbuf *out)
 {
-    struct exposition e = {.monitor = m, .out = out};
+    struct exposition e = {.monitor = m, .out = out, .shows_names = shows_names};
     arena_init(&e.arena);
     write_process(&e);
     write_network(&e);
@@ -227,6 +227,8 @@ void metrics_render(struct monitor *m, struct strbuf *out)
     exposition_sample(&e, LABEL(&e, "kind", "group_offset"), e.offsets_left_out);
     exposition_sample(&e, LABEL(&e, "kind", "group"), e.groups_left_out);
     exposition_sample(&e, LABEL(&e, "kind", "quota"), e.quotas_left_out);
+    exposition_single(&e, "kraft_metrics_series_withheld", e.withheld,
+                      "Series that name topics, groups, users or clients, which this scraper may not know.");
     exposition_end(&e);
     arena_fini(&e.arena);
 }

@@ -74,6 +74,23 @@ static bool has_token(struct slice token, const char *header)
     return colon && same_secret(token, slice_of(colon + 1, len - (size_t)(colon + 1 - decoded)));
 }
 
+// ACLs hide names from those who have no right to them, and a scraper has no login that ACLs could judge. So
+// it learns names on the terms of the console, which shows them too. The address of the caller says nothing:
+// a sidecar or a proxy brings everybody's requests over loopback.
+static bool names_are_public(const struct server_config *config)
+{
+    const struct http_config *c = &config->http;
+    return !config->authorizer ||
+           text_equal_fold(config_trim(config_values_get(&config->values, "kraft.http.metrics")), "open") ||
+           (c->token.len == 0 && (c->loopback || c->console == CONSOLE_OPEN));
+}
+
+bool access_shows_names(const struct server_config *config, const struct http_call *call)
+{
+    return names_are_public(config) ||
+           (config->http.token.len > 0 && has_token(config->http.token, call->authorization));
+}
+
 bool access_check(const struct server_config *config, struct http_call *call, enum audience audience)
 {
     bool console = audience >= CONSOLE;

@@ -161,16 +161,14 @@ static void answer(struct message *message)
     mem_free(message);
 }
 
-// Scrapes that arrive during one rendering share the next.
-static void render_cb(struct node_timer *t)
+static void answer_scrapes(struct monitor *m, struct list *scrapes, bool shows_names)
 {
-    struct monitor *m = LIST_ENTRY(t, struct monitor, render);
     struct strbuf text = {0};
-    monitor_refresh_image(m);
-    metrics_render(m, &text);
-    for (struct list_node *n; (n = list_pop(&m->scrapes));) {
+    if (!list_is_empty(scrapes))
+        metrics_render(m, shows_names, &text);
+    for (struct list_node *n; (n = list_pop(scrapes));) {
         struct message *message = LIST_ENTRY(n, struct message, link);
-        if (list_is_empty(&m->scrapes))
+        if (list_is_empty(scrapes))
             message->call->body = text;
         else
             strbuf_add_slice(&message->call->body, strbuf_slice(&text));
@@ -178,6 +176,22 @@ static void render_cb(struct node_timer *t)
         reply_text(message->call, 200, "");
         mem_free(message);
     }
+}
+
+// Scrapes that arrive during one rendering share the next, if they may know the same.
+static void render_cb(struct node_timer *t)
+{
+    struct monitor *m = LIST_ENTRY(t, struct monitor, render);
+    struct list with_names, without_names;
+    list_init(&with_names);
+    list_init(&without_names);
+    for (struct list_node *n; (n = list_pop(&m->scrapes));) {
+        const struct http_call *call = LIST_ENTRY(n, struct message, link)->call;
+        list_add_tail(access_shows_names(m->config, call) ? &with_names : &without_names, n);
+    }
+    monitor_refresh_image(m);
+    answer_scrapes(m, &with_names, true);
+    answer_scrapes(m, &without_names, false);
 }
 
 static void queue_scrape(struct monitor *m, struct message *message)

@@ -92,6 +92,8 @@ const char *monitor_address(const struct image_broker *b, struct arena *arena); 
 // access.c: false if the call was refused and answered.
 enum audience { PROBE, SCRAPER, CONSOLE, CONSOLE_API }; // only the last waits for a survey
 bool access_check(const struct server_config *config, struct http_call *call, enum audience audience);
+// Whether the answer to a scraper may name topics, groups, users and clients.
+bool access_shows_names(const struct server_config *config, const struct http_call *call);
 
 // probes.c. The values are those of Kafka's BrokerState.
 enum broker_state {
@@ -112,6 +114,6 @@ typedef void route_handler(struct monitor *m, struct http_call *call);
 route_handler restart_check_start, overview_serve, acls_serve, users_serve, quotas_serve;
 route_handler action_serve, history_serve, clients_serve, readers_serve, broker_configs_serve;
 void action_stop_all(struct monitor *m); // their requests end with ERR_CANCELED
-void metrics_render(struct monitor *m, struct strbuf *out);
+void metrics_render(struct monitor *m, bool shows_names, struct strbuf *out);
 
 #endif

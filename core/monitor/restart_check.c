@@ -148,6 +148,8 @@ static void judge_partitions(struct restart_check *c)
     for (int risk = 0; risk < RISK_NONE; risk++) {
         const struct restart_risk_info *info = &restart_risks[risk];
         json_int_t count = counts[risk];
+        if (!access_shows_names(c->monitor->config, c->call))
+            (void)json_array_clear(details[risk].names);
         const char *message =
             arena_printf(&c->arena, "%lld %s %s%s", count, plural(count, "partition", "partitions"),
                          info->effect, missing_brokers_text(&details[risk].missing, &c->arena));

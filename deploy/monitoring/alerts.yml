@@ -32,6 +32,15 @@ groups:
           description: A node has not answered scrapes for 1 minute.
           runbook: Run `kraft-admin brokers list`. If the node is down, read the end of its log and start it. If the node is up, check `http.listener` and the network.
 
+      - alert: KraftMetricsWithheld
+        expr: max by (kafka_cluster) (kraft_metrics_series_withheld) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Prometheus gets no series about topics and groups
+          description: The nodes have withheld the series that name topics and groups for 15 minutes, so the alerts on lag, mirrors and tiers cannot fire.
+          runbook: Set `kraft.http.token` on the nodes, and give Prometheus that token in `authorization`. If anybody may know the names, set `kraft.http.metrics=open` instead.
+
       - alert: KraftNodeRestarting
         expr: changes(process_start_time_seconds{job="kraft"}[15m]) > 2
         labels: {severity: critical}

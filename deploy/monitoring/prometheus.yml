@@ -11,6 +11,8 @@ rule_files: [alerts.yml]
 
 scrape_configs:
   - job_name: kraft
+    # If the nodes have an authorizer and kraft.http.token, they name topics and groups only to a scraper with that token:
+    # authorization: {credentials_file: /etc/prometheus/kraft-token}
     static_configs:
       # The http.listener of every broker and controller. These are the nodes of `quickstart.sh --cluster`;
       # for compose.yaml, add the ports 9414, 9415 and 9416 of its controllers.

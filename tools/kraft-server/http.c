@@ -66,18 +66,6 @@ unsigned http_files(const struct http_config *c)
     return c->host ? HTTP_CONNECTIONS_MAX + 32 + (c->tls ? 2 * HTTP_TLS_RELAYS_MAX : 0) : 0;
 }
 
-void http_warn_if_exposed(const struct server_config *config, struct log_sink *log)
-{
-    const struct http_config *c = &config->http;
-    if (c->host && !c->loopback && config->authorizer &&
-        !config_values_find(&config->values, SLICE_LIT("kraft.http.metrics")))
-        log_warn(
-            log, "config",
-            "/metrics and /can-restart show the names of topics and groups to anybody, whatever the ACLs "
-            "say; set kraft.http.metrics to token, or to open if that is intended",
-            "port=%u", c->port);
-}
-
 struct metrics *http_init(struct http *h, const struct log_losses *log_losses)
 {
     *h = (struct http){.log_losses = log_losses};
@@ -102,7 +90,6 @@ int http_start(struct http *h, struct node *node, const struct server_config *co
     int err = monitor_create(&opts, &h->monitor, msg);
     if (err != 0)
         return err;
-    http_warn_if_exposed(config, &loggers->sink);
     const struct http_server_opts server = {.node = node,
                                             .host = c->host,
                                             .port = c->port,

@@ -15,7 +15,6 @@ struct http {
 };
 
 unsigned http_files(const struct http_config *c); // descriptors that Kafka clients must leave for it
-void http_warn_if_exposed(const struct server_config *config, struct log_sink *log);
 struct metrics *http_init(struct http *h,
                           const struct log_losses *log_losses); // before node_create; returns the registry
 // Before server_create, so that the probes answer during recovery.

@@ -114,7 +114,6 @@ static void print_warning(struct log_sink *sink, const struct log_line *line)
 static int check_config(struct program *p, struct errmsg *msg)
 {
     struct log_sink warnings = {.write = print_warning, .level = LOG_LEVEL_WARN};
-    http_warn_if_exposed(p->config, &warnings);
     (void)address_warn_of_loopback(p->config, NULL, &warnings);
     int err = address_check_voters(p->config, msg);
     if (err == 0)
