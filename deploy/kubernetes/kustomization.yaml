@@ -8,6 +8,7 @@ images:
 resources:
   - controllers.yaml
   - brokers.yaml
+  - network-policy.yaml
   - scale-guard.yaml # needs Kubernetes 1.30 and rights on the whole cluster; remove this line without them
 patches:
   - {path: common.yaml, target: {kind: StatefulSet}}

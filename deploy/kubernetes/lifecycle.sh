@@ -10,11 +10,13 @@
 #
 # A node's rack is the zone that read-zone has found.
 # A pod does not start its node while /etc/kraft-hold has a file of its name.
-# BROKERS is the address of the brokers' headless Service.
+# BROKERS is the address of the brokers' headless Service. NODE_MECHANISM is the SCRAM mechanism of the nodes, if the chart has chosen it.
 set -eu
 shopt -s extglob
 run=/etc/kafka/docker/run
 properties=/mnt/shared/config/server.properties
+given_properties=$properties
+volume=/var/lib/kafka/data
 zone_file=/etc/kraft-zone/zone
 client=$KRAFT_HEALTH_PROPERTIES.client
 [ ! -e "$zone_file" ] || { KAFKA_BROKER_RACK=$(<"$zone_file") && export KAFKA_BROKER_RACK; }
@@ -37,9 +39,159 @@ is_gone() { ! getent hosts "$1" >/dev/null && getent hosts kubernetes.default >/
 
 is_held() { [ -e "/etc/kraft-hold/${HOSTNAME%%.*}" ]; }
 
+has_data() { [ -n "$(find "$volume" -maxdepth 3 -name meta.properties 2>/dev/null)" ]; }
+
+# Sets `servers` to the addresses of the controllers, and `others` to those that are not this pod.
+list_controllers() {
+    local ordinal=${HOSTNAME%%.*}
+    IFS=, read -ra servers < <(sed -n 's/^controller\.quorum\.bootstrap\.servers=//p' "$given_properties" | tail -1)
+    others=("${servers[@]}")
+    [ "$KAFKA_PROCESS_ROLES" != controller ] || unset "others[${ordinal##*-}]"
+}
+
+# ---- the nodes' logins
+#
+# Without TLS, PLAIN sends the super user's password in clear, so nodes use SCRAM. But the controllers of the chart of 0.7.0 accept only PLAIN,
+# and all its nodes send that. A pod that simply used SCRAM would be cut off from them. So each pod is in one of these states:
+#
+#   plain   sends PLAIN, and accepts both. Its next start is in `both` once every controller accepts SCRAM.
+#   both    sends SCRAM, and accepts both. Its next start is in `scram` once no node sends PLAIN.
+#   scram   has the file as the chart wrote it. A new cluster begins here.
+#
+# An empty file on the volume names the state of the next start. A volume with data and without that file is from the older chart.
+stored_state() {
+    local state
+    for state in scram both; do [ ! -e "$volume/.logins-$state" ] || { echo "$state" && return; }; done
+}
+
+# A full volume must not keep the node from starting.
+store_state() {
+    local state
+    [ "$1" = plain ] || touch "$volume/.logins-$1" || return 0
+    for state in scram both; do [ "$state" = "$1" ] || rm -f "$volume/.logins-$state" || true; done
+}
+
+# mechanisms_of ADDRESS...: a line for each listener that answers, with its mechanisms. It sends only a SaslHandshake, which has no secret.
+mechanisms_of() {
+    local address
+    for address; do
+        # shellcheck disable=SC2016
+        timeout 3 bash -c 'exec 3<>"/dev/tcp/$1/$2" && printf "$3" >&3 && dd bs=512 count=1 <&3' - "${address%:*}" "${address##*:}" \
+            '\x00\x00\x00\x19\x00\x11\x00\x01\x00\x00\x00\x00\xff\xff\x00\x0dSCRAM-SHA-512' 2>/dev/null | tr -c 'A-Z0-9-' ' ' | grep -E 'PLAIN|SCRAM' || true
+    done
+}
+
+# jaas_entry MODULE OPTION...: as the value of a properties file. The options are those that take the nodes' password.
+jaas_entry() {
+    local option password=${KAFKA_INTER_BROKER_PASSWORD//\\/\\\\\\\\}
+    password=${password//\"/\\\\\"} password=${password//$'\n'/\\n}
+    printf 'org.apache.kafka.common.security.%sLoginModule required username="%s"' "$1" "$KAFKA_INTER_BROKER_USER"
+    for option in "${@:2}"; do printf ' %s="%s"' "$option" "$password"; done
+    echo ';'
+}
+
+# with_scram ADDRESS COMMAND...
+with_scram() {
+    local client=$KRAFT_HEALTH_PROPERTIES.scram-client
+    [ -e "$client" ] || (umask 077 && printf '%s\n' security.protocol=SASL_PLAINTEXT "sasl.mechanism=$NODE_MECHANISM" \
+        "sasl.jaas.config=$(jaas_entry scram.Scram password)" >"$client")
+    BROKERS=$1 admin --timeout 5 "${@:2}"
+}
+
+refuses_scram() { [[ $(with_scram "$1" quorum describe 2>&1) == *SASL_AUTHENTICATION_FAILED* ]]; }
+
+accept_scram() {
+    local address
+    for address; do with_scram "$address" quorum describe &>/dev/null || return; done
+}
+
+# Every node must answer, since one that is down may come back as it was.
+none_sends_plain() {
+    local id nodes=() node
+    id=$(with_scram "$BROKERS" brokers list --output json | jq -e '.[].broker') || return
+    for id in $id; do nodes+=("$id@$BROKERS"); done
+    for id in "${!servers[@]}"; do nodes+=("$id@${servers[id]}"); done
+    for node in "${nodes[@]}"; do
+        with_scram "${node#*@}" configs describe --broker "${node%@*}" --all | grep -q "^sasl.mechanism.controller.protocol .*SCRAM" || return
+    done
+}
+
+# Prints the state of this start, or nothing if it is too early to tell. What the others do counts more than the volume, which may be
+# new, or may have been through a rollback.
+find_state() {
+    local offers stored
+    offers=$(mechanisms_of "${others[@]}") stored=$(stored_state)
+    [ -n "$offers$stored" ] || has_data || offers=$(mechanisms_of "$BROKERS")
+    if [ -n "$offers" ] && grep -qv SCRAM <<<"$offers"; then
+        echo plain
+    elif [ -n "$offers" ] && grep -qv PLAIN <<<"$offers"; then
+        echo scram
+    elif [ -n "$stored" ]; then
+        echo "$stored"
+    elif has_data; then
+        echo plain
+    elif [ -n "$offers" ]; then
+        if accept_scram "${others[@]}" "$BROKERS"; then echo both; else echo plain; fi
+    elif [ "$KAFKA_PROCESS_ROLES" = controller ] || is_held; then
+        echo scram
+    fi
+}
+
+# use_logins STATE: replaces the chart's own lines, which stand before those of `config`.
+use_logins() {
+    local text scram=SCRAM-SHA-256,SCRAM-SHA-512 prefix=listener.name.controller line=$'\n'
+    properties=$given_properties
+    [ "$1" != scram ] || return 0
+    text=$(<"$properties")
+    [[ ${text#*"${line}sasl.enabled.mechanisms="} == PLAIN* ]] || text=${text/"${line}sasl.enabled.mechanisms="/${line}sasl.enabled.mechanisms=PLAIN,}
+    text=${text/"$prefix.sasl.enabled.mechanisms=$scram"/$prefix.sasl.enabled.mechanisms=PLAIN,$scram}
+    if [ "$1" = plain ]; then
+        text=${text/"${line}sasl.mechanism.inter.broker.protocol=$NODE_MECHANISM"/}
+        text=${text/"sasl.mechanism.controller.protocol=$NODE_MECHANISM"/sasl.mechanism.controller.protocol=PLAIN}
+    fi
+    properties=$KRAFT_HEALTH_PROPERTIES.given
+    (umask 077 && printf '%s\n' "$text" "$prefix.plain.sasl.jaas.config=$(jaas_entry plain.Plain password "user_$KAFKA_INTER_BROKER_USER")" \
+        "$prefix.${NODE_MECHANISM,,}.sasl.jaas.config=$(jaas_entry scram.Scram password)" >"$properties")
+}
+
+# Runs beside the node. The credential is missing or outdated if logins were turned on, or the Secret was changed, after the first start.
+prepare_next_state() {
+    local is_set=''
+    while sleep 10 && kill -0 $$ 2>/dev/null; do
+        if [ "$1" = both ]; then
+            none_sends_plain 2>/dev/null || continue
+            store_state scram
+            return
+        fi
+        if [ -z "$is_set" ] && refuses_scram "$BROKERS"; then
+            admin --timeout 10 users set --user "$KAFKA_INTER_BROKER_USER" <<<"$KAFKA_INTER_BROKER_PASSWORD" >&2 && is_set=yes
+        fi
+        accept_scram "${servers[@]}" "$BROKERS" || continue
+        store_state both
+        say "all controllers accept SCRAM now. Restart this pod, so that it no longer sends the nodes' password in clear"
+        return
+    done
+}
+
+choose_logins() {
+    local state
+    [ -n "${NODE_MECHANISM:-}" ] || return 0
+    list_controllers
+    until state=$(find_state) && [ -n "$state" ]; do
+        say_once "the volume is empty; waiting for a controller, to learn how the nodes log in"
+        sleep 1
+    done
+    store_state "$state"
+    use_logins "$state"
+    if [ "$state" != scram ] && ! is_held; then prepare_next_state "$state" & fi
+}
+
+# ---- starting and stopping
+
 wait_while_held() {
     trap 'exit 0' TERM
     is_held || return 0
+    choose_logins
     configure >/dev/null || true # the fault may be what is to be repaired
     say "this pod is held, and its node is stopped. For a shell: kubectl exec -it $HOSTNAME -- bash. The node's file is $KRAFT_HEALTH_PROPERTIES"
     while is_held; do sleep 1; done
@@ -60,16 +212,17 @@ survey() {
 
 # Only the first controller founds a quorum, and only when all others have shown that they belong to none and no broker serves.
 start_controller() {
-    local ordinal=${HOSTNAME%%.*} servers state=/var/lib/kafka/data kind=dynamic voters='' id
+    local ordinal=${HOSTNAME%%.*} kind=dynamic voters='' id
     ordinal=${ordinal##*-}
     wait_while_held
+    choose_logins
     ! grep -q '^controller\.quorum\.voters=' "$properties" || exec $run --config="$properties"
-    IFS=, read -ra servers < <(sed -n 's/^controller\.quorum\.bootstrap\.servers=//p' "$properties" | tail -1)
-    if [ -n "$(find "$state" -maxdepth 3 -name meta.properties 2>/dev/null)" ]; then
-        ! grep -qs '"data_version":0' "$state"/{,*/}__cluster_metadata-0/quorum-state || kind=static
+    list_controllers
+    if has_data; then
+        ! grep -qs '"data_version":0' "$volume"/{,*/}__cluster_metadata-0/quorum-state || kind=static
     else
         log_in
-        until kind=$(survey "${servers[@]:0:ordinal}" "${servers[@]:ordinal+1}") && [[ -n $kind || $ordinal != 0 ]]; do
+        until kind=$(survey "${others[@]}") && [[ -n $kind || $ordinal != 0 ]]; do
             say_once "the volume is empty; waiting for the other controllers, to learn whether the cluster exists"
             sleep 1
         done
@@ -96,14 +249,17 @@ start_controller() {
 
 start_broker() {
     wait_while_held
-    exec $run
+    choose_logins
+    exec $run --config="$properties"
 }
 
-# ask_api_server DIR PATH: its whole answer. The token is sent only once the certificate is verified.
+# ask_api_server DIR PATH [JSON-TO-POST]: its whole answer. The token is sent only once the certificate is verified.
 ask_api_server() {
-    local address=$KUBERNETES_SERVICE_HOST
+    local address=$KUBERNETES_SERVICE_HOST body=${3:-} method=GET
+    [ -z "$body" ] || method=POST
     [[ $address != *:* ]] || address=[$address]
-    printf 'GET /api/v1/%s HTTP/1.0\r\nHost: kubernetes.default.svc\r\nAuthorization: Bearer %s\r\n\r\n' "$2" "$(<"$1/token")" |
+    printf '%s\r\n' "$method /api/v1/$2 HTTP/1.0" 'Host: kubernetes.default.svc' "Authorization: Bearer $(<"$1/token")" \
+        'Content-Type: application/json' "Content-Length: ${#body}" '' | { cat && printf %s "$body"; } |
         timeout 20 openssl s_client -quiet -connect "$address:$KUBERNETES_SERVICE_PORT" -CAfile "$1/ca.crt" -no-CApath -no-CAstore \
             -servername kubernetes.default.svc -verify_hostname kubernetes.default.svc -verify_return_error -verify_quiet
 }

@@ -71,7 +71,8 @@ zones:
 
 # Only the cluster's own pods reach the controllers. The lists take peers of a NetworkPolicy; an empty one means this namespace.
 networkPolicy:
-  enabled: false
+  closeControllers: true # false leaves the controllers open to all pods, unless the next value is true
+  enabled: false # true also limits who reaches the brokers and the metrics
   clients: [] # who reaches port 9092, such as [{namespaceSelector: {matchLabels: {team: shop}}}]
   monitoring: [] # who reaches the metrics and the console on port 9404
 
@@ -110,7 +111,7 @@ tls:
   clientAuth: none # or requested, required
 
 sasl:
-  # A Secret with the key node-password turns on logins. Nodes log in as kraft-node; clients use SCRAM.
+  # A Secret with the key node-password turns on logins. Nodes log in as kraft-node, with SCRAM unless there is TLS; clients use SCRAM.
   secretName: ""
   acls: true # users can do nothing until an ACL allows it
 
@@ -125,7 +126,7 @@ external:
   allowAnonymous: false # needed to open a cluster that has neither logins nor client certificates
 
 monitoring:
-  consoleSecretName: "" # a Secret with the key token unlocks the console
+  consoleSecretName: "" # a Secret with the key token unlocks the console; the PodMonitor then uses it too
   podMonitor: false # these two need the Prometheus operator
   alerts: false
   dashboard: false # a ConfigMap for Grafana's sidecar

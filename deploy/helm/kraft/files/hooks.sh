@@ -8,9 +8,10 @@
 #   before-change   fails for another cluster's id; with REQUIRE_HEALTHY, also if it cannot log in, or if the cluster is unhealthy and
 #                   needs the first nodes to stop. Drains the brokers beyond BROKER_COUNT (with DRAIN, or else fails).
 #   after-change    unregisters the brokers beyond BROKER_COUNT, and applies APPLY_FILE
+#   make-token      creates the Secret of TOKEN_METADATA with a random token, unless it exists
 #   back-up         stores a snapshot in BACKUP_LOCATION, and keeps BACKUP_KEEP_LAST of them
 #
-# The second argument is the content of server.properties. Each line of NEEDS has a variable or a path, and then where it comes from.
+# The second argument, if any, is the content of server.properties. Each line of NEEDS has a variable or a path, and then where it comes from.
 app=${BROKERS%-broker:*}
 installed=/etc/kraft-installed
 
@@ -144,6 +145,22 @@ check_zones() {
 
 # ---- around a change
 
+make_token() {
+    local secret answer
+    secret=$(openssl rand -hex 16 | jq -acR --argjson metadata "$TOKEN_METADATA" '{$metadata, stringData: {token: .}}')
+    answer=$(ask_api_server /etc/kraft-api "namespaces/$NAMESPACE/secrets" "$secret") || true
+    answer=${answer%%$'\r'*}
+    [[ $answer == HTTP/1.?" "@(201|409)" "* ]] ||
+        refuse "the Secret with Prometheus' token cannot be created: ${answer:-no answer from a verified API server}." \
+            "Create a Secret with the key token, and name it in monitoring.consoleSecretName"
+}
+
+# A job talks only to brokers. Those of a cluster that is still leaving PLAIN may lack the nodes' SCRAM credential.
+log_in_as_job() {
+    if [[ -n ${NODE_MECHANISM:-} && $(mechanisms_of "$BROKERS") == *PLAIN* ]] && refuses_scram "$BROKERS"; then use_logins plain; fi
+    log_in
+}
+
 # surplus CONDITION: the ids of the StatefulSet's brokers beyond BROKER_COUNT that meet this condition of jq.
 surplus() {
     local brokers
@@ -188,7 +205,7 @@ before_change() {
     if is_gone "$name"; then keep_installed_brokers && say "no broker is running" && return; fi
     [ -z "$(list_missing)" ] || keep_installed_brokers
     end_if_something_is_missing
-    log_in
+    log_in_as_job
     check_identity
     [ -z "${REQUIRE_HEALTHY:-}" ] || verdict=$(can_begin) ||
         refuse "the cluster is not healthy and cannot spare a node. If this change is the remedy, set update.requireHealthy=false."$'\n'"$verdict"
@@ -206,7 +223,7 @@ before_change() {
 # A registered broker that is gone would keep the cluster unhealthy.
 after_change() {
     local id status running
-    log_in
+    log_in_as_job
     while running=$(surplus '.drained and .state != "fenced"') && [ -n "$running" ] && ((SECONDS < 240)); do sleep 2; done
     for id in $(surplus '.drained and .replicas == 0 and .state == "fenced"'); do admin brokers unregister "$id"; done
     [ -n "${APPLY_FILE:-}" ] || return 0
@@ -233,7 +250,7 @@ prefer_store_config() {
 # The expiry also follows a failure, which a full store may have caused.
 back_up() {
     local status=0 options=("$BACKUP_LOCATION" --timeout 300)
-    log_in
+    log_in_as_job
     if [ -n "${BACKUP_STORE_CONFIG:-}" ]; then
         options+=(--store-config "$BACKUP_STORE_CONFIG")
         prefer_store_config
@@ -243,5 +260,5 @@ back_up() {
     return "$status"
 }
 
-printf %s "$2" >"$properties"
+[ $# -lt 2 ] || printf %s "$2" >"$properties"
 "${1//-/_}"

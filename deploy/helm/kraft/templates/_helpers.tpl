@@ -83,6 +83,8 @@
 {{- end -}}
 controller.quorum.bootstrap.servers={{ join "," $servers }}
 log.dirs=/var/lib/kafka/data/log
+{{- /* Pods can have public addresses, and a load balancer can keep a client's. NetworkPolicies decide who gets in. */}}
+kraft.open.listener.networks=0.0.0.0/0,::/0
 {{- if or (ne $protocol "PLAINTEXT") .Values.external.type }}
 listener.security.protocol.map={{ $protocol }}:{{ $protocol }},CONTROLLER:{{ $protocol }}{{ if .Values.external.type }},EXTERNAL:{{ $protocol }}{{ end }}
 inter.broker.listener.name={{ $protocol }}
@@ -106,7 +108,7 @@ listener.name.controller.ssl.client.auth=required
 {{- end }}
 {{- end }}
 {{- if .Values.sasl.secretName }}
-sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512
+{{ include "kraft.mechanisms" . }}
 {{- if .Values.external.type }}
 listener.name.external.sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512
 {{- end }}

@@ -66,6 +66,9 @@ securityContext:
 - {name: {{ $prefix }}_PASSWORD, valueFrom: {secretKeyRef: {name: {{ quote $all.sasl.secretName }}, key: node-password}}}
 {{- end }}
 {{- end }}
+{{- with include "kraft.nodeMechanism" .root }}
+- {name: NODE_MECHANISM, value: {{ . }}}
+{{- end }}
 {{- if ne $protocol "PLAINTEXT" }}
 - {name: KRAFT_COMMAND_CONFIG, value: /dev/shm/kraft-server.properties.client} # kraft-admin acts as the node
 {{- end }}

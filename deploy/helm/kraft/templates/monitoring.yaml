@@ -2,6 +2,7 @@
 {{/* Scraping, alert rules and the dashboard of deploy/monitoring. */}}
 {{- $app := include "kraft.name" . }}
 {{- $labels := merge (dict) .Values.monitoring.labels (include "kraft.labels" . | fromYaml) }}
+{{- $token := include "kraft.scrapeToken" . | fromJson }}
 {{- if .Values.monitoring.podMonitor }}
 ---
 apiVersion: monitoring.coreos.com/v1
@@ -27,9 +28,11 @@ spec:
         ca: {secret: {name: {{ quote . }}, key: ca.crt}}
         {{- end }}
       {{- end }}
-      {{- if eq (include "kraft.setting" (list . .Values.brokers "kraft.http.metrics")) "token" }}
+      {{- if and $token.generated (eq (include "kraft.setting" (list . .Values.brokers "kraft.http.metrics")) "token") }}
+      {{- fail "with kraft.http.metrics=token, monitoring.podMonitor needs the token in monitoring.consoleSecretName" }}
+      {{- else if $token }}
       authorization:
-        credentials: {name: {{ required "with kraft.http.metrics=token, monitoring.podMonitor needs the token in monitoring.consoleSecretName" .Values.monitoring.consoleSecretName | quote }}, key: token}
+        credentials: {{ pick $token "name" "key" | toJson }}
       {{- end }}
       relabelings: # the alerts and the dashboard select by these
         - {action: replace, targetLabel: job, replacement: kraft}

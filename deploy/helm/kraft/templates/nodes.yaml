@@ -2,6 +2,7 @@
 {{/* The controllers, with node ids from 0, and the brokers, with node ids from 100. */}}
 {{- $app := include "kraft.name" . }}
 {{- $update := .Values.update | default dict }}
+{{- $token := include "kraft.scrapeToken" . | fromJson }}
 {{- range $role, $values := dict "controller" .Values.controllers "broker" .Values.brokers }}
 {{- $name := print $app "-" $role }}
 {{- $broker := eq $role "broker" }}
@@ -80,6 +81,12 @@ spec:
           {{- include "kraft.container" $pod | trim | nindent 10 }}
           args: [bash, /etc/kraft/lifecycle.sh, start-{{ $role }}]
           env:
+            {{- if $token.generated }}{{/* optional, because --no-hooks leaves it out */}}
+            - {name: KRAFT_HTTP_TOKEN, valueFrom: {secretKeyRef: {name: {{ $token.name }}, key: {{ $token.key }}, optional: true}}}
+            {{- if not (include "kraft.setting" (list $ $values "kraft.http.console")) }}
+            - {name: KRAFT_HTTP_CONSOLE, value: "off"} # Prometheus' token is to unlock nothing else
+            {{- end }}
+            {{- end }}
             {{- include "kraft.env" $pod | trim | nindent 12 }}
           ports:
             - {name: http, containerPort: 9404}
