@@ -112,7 +112,8 @@ none_sends_plain() {
     for id in $id; do nodes+=("$id@$BROKERS"); done
     for id in "${!servers[@]}"; do nodes+=("$id@${servers[id]}"); done
     for node in "${nodes[@]}"; do
-        with_scram "${node#*@}" configs describe --broker "${node%@*}" --all | grep -q "^sasl.mechanism.controller.protocol .*SCRAM" || return
+        with_scram "${node#*@}" configs describe --broker "${node%@*}" --all --output json |
+            jq -e 'any(.key == "sasl.mechanism.controller.protocol" and .value != "PLAIN")' >/dev/null || return
     done
 }
 

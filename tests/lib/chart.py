@@ -43,6 +43,14 @@ def template(values, **options):
     return run('helm', 'template', 'kraft', CHART, '--namespace', 'shop', '--values', '-', input=json.dumps(values), **options)
 
 
+def definition(kind):
+    """A stand-in for a definition of the Prometheus operator."""
+    return {'apiVersion': 'apiextensions.k8s.io/v1', 'kind': 'CustomResourceDefinition', 'metadata': {'name': f'{kind.lower()}s.monitoring.coreos.com'},
+            'spec': {'group': 'monitoring.coreos.com', 'scope': 'Namespaced', 'names': {'kind': kind, 'plural': f'{kind.lower()}s'}, 'versions': [
+                {'name': 'v1', 'served': True, 'storage': True,
+                 'schema': {'openAPIV3Schema': {'type': 'object', 'x-kubernetes-preserve-unknown-fields': True}}}]}}
+
+
 def argo_waves(found: dict[tuple[str, str], Any]) -> list[set[tuple[str, str]]]:
     """The keys of these objects, in the steps in which Argo CD applies them. Its own annotations take the place of Helm's."""
     phases = {'PreSync': 0, 'pre-install': 0, 'pre-upgrade': 0, 'Sync': 1, 'PostSync': 2, 'post-install': 2, 'post-upgrade': 2}

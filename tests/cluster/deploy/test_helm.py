@@ -28,9 +28,11 @@ ZONE = 'topology.kubernetes.io/zone'
 ZONED = {'zones': {'enabled': True}, 'serviceAccount': {'create': True}}
 DIGEST = 'sha256:' + 'ab' * 32
 SHOP = {'namespaceSelector': {'matchLabels': {'team': 'shop'}}}
+SCRAPED = {'sasl': {'secretName': 'logins'}, 'monitoring': {'podMonitor': True}}
 VARIANTS = {
     'default': {},
     'secured': chart.SECURED,
+    'scraped': SCRAPED,
     'small': {'controllers': {'replicas': 1}, 'brokers': {'replicas': 1, 'storage': {'className': 'fast', 'size': '1Ti'}}, 'fsGroup': None},
     'outside': {'tls': {'secretName': 'tls', 'combinedPem': 'both.pem', 'clientAuth': 'required'}, 'image': {'pullSecrets': ['registry']},
                 'external': {'type': 'LoadBalancer', 'host': 'k{ordinal}.example.com', 'annotations': {'dns': 'k{ordinal}'}, 'sourceRanges': ['192.0.2.0/24']},
@@ -100,6 +102,7 @@ def test_lint(name, tmp_path):
     ({'config': {'http.listener': ':8080'}}, 'port 9404'),
     ({'config': {'listener.name.http.ssl.client.auth': 'required'}}, 'no certificate'),
     ({'config': {'kraft.http.metrics': 'token'}, 'monitoring': {'podMonitor': True}}, 'consoleSecretName'),
+    (SCRAPED | {'config': {'kraft.http.token': '${file:/etc/token:token}'}}, 'the chart cannot read'),
     ({'zones': {'enabled': True}}, 'serviceAccount.create=true'),
     ({'zones': {'spread': 'required'}}, 'needs zones.enabled'),
     (ZONED | {'config': {'broker.rack': 'one'}}, 'remove broker.rack'),
@@ -384,6 +387,64 @@ def test_the_network_policy_admits_nodes_and_hooks_and_others_only_to_their_port
     assert policy['policyTypes'] == ['Ingress'] and policy['podSelector'] == {'matchLabels': {'app': 'kraft'}}
 
 
+@pytest.mark.parametrize('policy', [{}, {'enabled': False, 'closeControllers': None}])
+def test_by_default_other_pods_reach_all_but_the_controllers_port(policy):
+    found = chart.objects(chart.template(VARIANTS['backed-up'] | {'networkPolicy': policy}))
+    rules, = (one['spec'] for (kind, _), one in found.items() if kind == 'NetworkPolicy')
+    inside, metrics = rules['ingress']
+    pods = [pod_of(found, name) for kind, name in found if kind in ('Job', 'StatefulSet')]
+    pods.append(found['CronJob', 'kraft-backup']['spec']['jobTemplate']['spec']['template'])
+    assert {peer['podSelector']['matchLabels']['app'] for peer in inside['from']} == {pod['metadata']['labels']['app'] for pod in pods}
+    assert rules['podSelector'] == {'matchLabels': {'app': 'kraft', 'role': 'controller'}} and metrics == {'ports': [{'port': 9404}]}
+
+
+def test_the_controllers_port_can_be_left_open():
+    assert 'kind: NetworkPolicy' not in chart.template({'networkPolicy': {'closeControllers': False}})
+
+
+def settings_of(values):
+    """The last line of a key counts."""
+    text = chart.objects(chart.template(values))['ConfigMap', 'kraft']['data']['server.properties']
+    return dict(line.split('=', 1) for line in text.splitlines() if line)
+
+
+@pytest.mark.parametrize(('config', 'networks'), [({}, '0.0.0.0/0,::/0'), ({'kraft.open.listener.networks': ''}, '')])
+def test_pods_with_public_addresses_get_in_unless_the_values_say_otherwise(config, networks):
+    assert settings_of({'config': config})['kraft.open.listener.networks'] == networks
+
+
+@pytest.mark.parametrize(('values', 'mechanism', 'offers_plain'), [
+    ({}, 'SCRAM-SHA-512', False), ({'tls': {'secretName': 'tls'}}, None, True),
+    ({'config': {'sasl.enabled.mechanisms': 'OAUTHBEARER,SCRAM-SHA-256'}}, 'SCRAM-SHA-256', False),
+    ({'config': {'listener.name.sasl_plaintext.plain.sasl.jaas.config': 'users'}}, 'SCRAM-SHA-512', True),
+    ({'brokers': {'env': [{'name': 'KAFKA_CLIENT_USERS', 'value': 'shop'}]}}, 'SCRAM-SHA-512', True),
+    ({'config': {'sasl.mechanism.inter.broker.protocol': 'PLAIN'}}, None, True), ({'config': {'sasl.mechanism.controller.protocol': 'PLAIN'}}, 'PLAIN', True)])
+def test_nodes_use_scram_without_tls_unless_the_values_choose(values, mechanism, offers_plain):
+    settings = settings_of({'sasl': {'secretName': 'logins'}} | values)
+    assert (settings.get('sasl.mechanism.controller.protocol'), 'PLAIN' in settings['sasl.enabled.mechanisms']) == (mechanism, offers_plain)
+
+
+OWN_TOKEN = {'env': [{'name': 'KRAFT_HTTP_TOKEN', 'valueFrom': {'secretKeyRef': {'name': 'own', 'key': 'k'}}}]}
+
+
+@pytest.mark.parametrize(('values', 'secret'), [
+    ({}, ('kraft-metrics', 'token')), ({'monitoring': {'podMonitor': True, 'consoleSecretName': 'console'}}, ('console', 'token')),
+    ({'brokers': OWN_TOKEN, 'controllers': OWN_TOKEN}, ('own', 'k')), ({'config': {'kraft.http.token': 'sixteen-characters'}}, ('kraft-http', 'token')),
+    ({'config': {'kraft.http.metrics': 'open'}}, None), ({'config': {'kraft.http.console': 'open'}}, None), ({'sasl': {'acls': False}}, None)])
+def test_the_pod_monitor_has_the_token_of_nodes_that_withhold_names(values, secret):
+    found = chart.objects(chart.template(SCRAPED | values))
+    endpoint, = found['PodMonitor', 'kraft']['spec']['podMetricsEndpoints']
+    assert endpoint.get('authorization') == (secret and {'credentials': {'name': secret[0], 'key': secret[1]}})
+    assert (('Job', 'kraft-make-token') in found) == (values == {})
+    for name in 'kraft-broker', 'kraft-controller':
+        sources = [one['valueFrom']['secretKeyRef'] for one in pod_of(found, name)['spec']['containers'][0]['env'] if one['name'] == 'KRAFT_HTTP_TOKEN']
+        if ('Secret', 'kraft-http') in found:
+            assert not sources and found['Secret', 'kraft-http']['stringData'] == {'token': 'sixteen-characters'}
+        else:
+            assert [(one['name'], one['key']) for one in sources] == [secret] * bool(secret)
+        assert (variables_of(pod_of(found, name)).get('KRAFT_HTTP_CONSOLE') == 'off') == (values == {})
+
+
 @pytest.mark.parametrize('name, status, labels, message', [
     ('kubernetes.default.svc', 200, {ZONE: 'eu-1a'}, 'is in zone eu-1a'),
     ('kubernetes.default.svc', 200, {'other': 'eu-1a'}, f'kubectl label node host-1 {ZONE}=ZONE'),
@@ -426,18 +487,19 @@ def api_server(background, tmp_path):
     """The options that lead kubectl and helm to it."""
     client, peer, port = kraft.free_ports(3)
     authority = certificates.Authority(tmp_path)
-    server, admin = authority.issue('server'), authority.issue('/O=system:masters/CN=admin')
+    server, admin = authority.issue('server', names=f'DNS:kubernetes.default.svc,IP:{kraft.HOST}'), authority.issue('/O=system:masters/CN=admin')
     etcd, peers = f'http://{kraft.HOST}:{client}', f'http://{kraft.HOST}:{peer}'
     background(chart.program('etcd'), '--data-dir', tmp_path / 'etcd', '--unsafe-no-fsync', '--listen-client-urls', etcd, '--advertise-client-urls', etcd,
                '--listen-peer-urls', peers, '--initial-advertise-peer-urls', peers, '--initial-cluster', f'default={peers}')
     background(chart.program('kube-apiserver'), '--etcd-servers', etcd, '--bind-address', kraft.HOST, '--advertise-address', kraft.HOST, '--secure-port', port,
                '--endpoint-reconciler-type=none', '--tls-cert-file', server.cert, '--tls-private-key-file', server.key, '--client-ca-file', authority.cert,
                '--service-account-key-file', server.cert, '--service-account-signing-key-file', server.key, '--service-account-issuer', 'test',
-               '--service-cluster-ip-range', '192.0.2.0/24')
+               '--authorization-mode=RBAC', '--service-cluster-ip-range', '192.0.2.0/24')
     (tmp_path / 'config').write_text(json.dumps({
         'apiVersion': 'v1', 'kind': 'Config', 'current-context': 't', 'contexts': [{'name': 't', 'context': {'cluster': 't', 'user': 't'}}],
         'clusters': [{'name': 't', 'cluster': {'server': f'https://{kraft.HOST}:{port}', 'certificate-authority': authority.cert}}],
         'users': [{'name': 't', 'user': {'client-certificate': admin.cert, 'client-key': admin.key}}]}))
+    certificates.install(tmp_path / 'ca.crt', authority.cert)
     options = ['--kubeconfig', tmp_path / 'config']
     ready = [chart.program('kubectl'), *options, 'get', '--raw', '/readyz']
     kraft.wait_for('the API server', lambda: subprocess.run(ready, capture_output=True).returncode == 0, 200, 1)
@@ -453,12 +515,8 @@ def test_an_api_server_accepts_the_chart_and_the_manifests(api_server):
         return chart.run('helm', *api_server, 'upgrade', '--install', '--no-hooks', name, chart.CHART, '-n', name, '--values', '-',
                          input=json.dumps(values), **options)
 
-    for kind in 'PodMonitor', 'PrometheusRule':  # stand-ins for the definitions of the Prometheus operator
-        kubectl('create', '-f', '-', input=json.dumps({
-            'apiVersion': 'apiextensions.k8s.io/v1', 'kind': 'CustomResourceDefinition', 'metadata': {'name': f'{kind.lower()}s.monitoring.coreos.com'},
-            'spec': {'group': 'monitoring.coreos.com', 'scope': 'Namespaced', 'names': {'kind': kind, 'plural': f'{kind.lower()}s'}, 'versions': [
-                {'name': 'v1', 'served': True, 'storage': True,
-                 'schema': {'openAPIV3Schema': {'type': 'object', 'x-kubernetes-preserve-unknown-fields': True}}}]}}))
+    for kind in 'PodMonitor', 'PrometheusRule':
+        kubectl('create', '-f', '-', input=json.dumps(chart.definition(kind)))
     for name in 'plain', *VARIANTS:
         if name != 'default':
             kubectl('create', 'namespace', name)
@@ -486,6 +544,33 @@ def test_an_api_server_accepts_the_chart_and_the_manifests(api_server):
     kubectl(*shrink)
     for count in 4, 0, 4:
         kubectl('scale', '-n', 'plain', 'statefulset/kraft-broker', '--replicas', count)
+
+
+@pytest.mark.extended
+def test_a_job_makes_the_token_of_prometheus_once(api_server, tmp_path):
+    def kubectl(*args, **options):
+        return chart.run('kubectl', *api_server, '-n', 'shop', *args, **options)
+
+    found = chart.objects(chart.template(SCRAPED))
+    container, = pod_of(found, 'kraft-make-token')['spec']['containers']
+    command = [word.replace('$$', '$').replace('/etc/kraft-api', str(tmp_path)) for word in container['args']]
+    variables = {one['name']: one.get('value', 'shop') for one in container['env']} | {
+        'PATH': os.environ['PATH'], 'KRAFT_HEALTH_PROPERTIES': 'unused', 'KUBERNETES_SERVICE_HOST': kraft.HOST,
+        'KUBERNETES_SERVICE_PORT': re.search(r':(\d+)"', (tmp_path / 'config').read_text())[1]}
+
+    def job():
+        return subprocess.run(command, env=variables, capture_output=True, text=True)
+    kubectl('create', 'namespace', 'shop')
+    kubectl('create', '-f', '-', input=json.dumps(found['ServiceAccount', 'kraft-make-token']))
+    (tmp_path / 'token').write_text(kubectl('create', 'token', 'kraft-make-token'))
+    refused = job()
+    assert refused.returncode == 1 and re.search('403 Forbidden.*consoleSecretName', refused.stderr)
+    for kind in 'Role', 'RoleBinding':
+        kubectl('create', '-f', '-', input=json.dumps(found[kind, 'kraft-make-token']))
+    kraft.wait_for('the right', lambda: job().returncode == 0, 60, 0.5)
+    token = kubectl('get', 'secret/kraft-metrics', '-o', 'go-template={{.data.token | base64decode}}')
+    assert re.fullmatch('[0-9a-f]{32}', token) and job().returncode == 0
+    assert kubectl('get', 'secret/kraft-metrics', '-o', 'go-template={{.data.token | base64decode}}') == token
 
 
 @pytest.mark.extended

@@ -71,6 +71,33 @@ def test_other_users_cannot_read_the_metadata_log(cluster):
         node.wait_answer()
 
 
+@pytest.mark.parametrize(('umask', 'closed'), [(0o000, 0o027), (0o077, 0o077)])
+def test_new_files_of_logs_tiers_and_backups_are_closed_to_other_accounts(cluster, tmp_path, request, umask, closed):
+    """The tier's directory passes its group on, as a volume with Kubernetes' fsGroup does."""
+    before = os.umask(umask)
+    request.addfinalizer(lambda: os.umask(before))
+    tier, backup, log, data = (tmp_path / name for name in ('tier', 'backup', 'server.log', 'above/data'))
+    tier.mkdir()
+    tier.chmod(0o2777)
+    node = cluster.add(1, extra={'log.dirs': f'{data}/', 'remote.log.storage.system.enable': 'true', 'rsm.config.storage.root': tier,
+                                 'remote.log.manager.task.interval.ms': 50})
+    node.extra_arguments = [f'--log-file={log}']
+    node.format(cluster.cluster_id, '--standalone')
+    node.start()
+    for topic in 'tiered', 'deleted':
+        kraft.admin(node.address, 'topics', 'create', topic, '-c', 'remote.storage.enable=true', '-c', 'segment.bytes=1048576')
+        kraft.admin(node.address, 'produce', topic, input=''.join(f'secret-{os.urandom(500).hex()}\n' for _ in range(2500)))
+    kraft.admin(node.address, 'backup', 'create', backup)
+    kraft.admin(node.address, 'topics', 'delete', 'deleted', '--yes')
+    kraft.wait_for('an upload', lambda: list(tier.rglob('*.log')), 60, 0.1)
+    node.stop()
+    made = [log, data, backup, *(path for top in (data, tier, backup) for path in top.rglob('*'))]
+    assert [path for path in made if path.stat().st_mode & closed] == []
+    assert all(path.stat().st_mode & 0o2000 for path in tier.rglob('*') if path.is_dir())
+    assert {path.stat().st_mode & 0o777 for path in (*data.rglob('*.log'), *tier.rglob('*.log'))} == {0o640 & ~umask}
+    assert data.parent.stat().st_mode & 0o777 == 0o755 & ~umask
+
+
 @pytest.mark.parametrize('command', ['kraft-server', 'kraft-format format', 'kraft-dump log', 'kraft-admin topics create'])
 def test_the_man_page_has_every_option_of_the_help(command):
     page = output(command.split()[0], '--help=man')

@@ -337,6 +337,35 @@ def test_with_tls_and_logins(start, images, previous, tmp_path):
         release.settle()
 
 
+@pytest.mark.parametrize('earlier', ['0.7.0'], indirect=True)
+def test_nodes_without_tls_move_to_scram_and_prometheus_gets_a_token(start, images, previous, tmp_path):
+    def mechanisms():
+        return {release.node.run('kubectl', 'exec', pod, '--', 'sed', '-n', 's/^sasl.mechanism.controller.protocol=//p',
+                                 '/dev/shm/kraft-server.properties').split()[-1] for pod in release.pods()}
+
+    def scrape(*options):
+        return release.node.run('kubectl', 'exec', 'kraft-broker-0', '--', 'wget', '-qO-', *options, 'http://127.0.0.1:9404/metrics')
+
+    release = start(images, dns_seconds=5)
+    release.apply('create', secure(release, tmp_path))
+    release.apply('create', [chart.definition('PodMonitor')])
+    release.values = {'sasl': {'secretName': 'logins'}, 'update': {'dnsCacheSeconds': 10}, 'apply': SHOP}
+    release.client['security.protocol'] = 'SASL_PLAINTEXT'
+    release.change('--set', 'image.tag=previous', source=previous / 'deploy/helm/kraft')
+    with release.writing():
+        step('upgrading')
+        release.change('--reuse-values', '--set', 'image.tag=', monitoring={'podMonitor': True})
+        assert mechanisms() == {'PLAIN'} and release.node.get('networkpolicy/kraft-controller-port')
+        kraft.wait_for('the advice to restart', lambda: all('Restart this pod' in release.node.run('kubectl', 'logs', pod) for pod in release.pods()),
+                       PATIENCE, 2)
+        step('restarting all pods')
+        release.node.run('kubectl', 'rollout', 'restart', 'statefulset/kraft-controller', 'statefulset/kraft-broker')
+        release.settle()
+        assert mechanisms() == {'SCRAM-SHA-512'}
+    token = release.node.run('kubectl', 'get', 'secret/kraft-metrics', '-o', 'go-template={{.data.token | base64decode}}')
+    assert ['topic="events"' in text for text in (scrape(), scrape('--header', f'Authorization: Bearer {token}'))] == [False, True]
+
+
 def test_the_rendered_chart_syncs_in_the_order_of_argo_cd_and_keeps_its_guards(start, new_image, tmp_path):
     release = start([new_image], dns_seconds=30)
     release.label_host('a')

@@ -97,14 +97,7 @@ def test_client_certificates_and_the_health_check(cluster, site, tmp_path):
     assert 'Connection refused' in run(node, '--health').stderr
 
 
-def test_the_check_names_missing_keys_and_an_open_listener(cluster):
-    node = monitoring.enable(cluster.add(1), {'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'})
-
-    def check(*settings):
-        done = run(node, '--check-config', *(f'--override={setting}' for setting in settings))
-        return done.returncode, 'kraft.http.metrics to token' in done.stdout, done.stderr
-
-    assert check() == check('http.listener=0.0.0.0:9404', 'kraft.http.metrics=open') == (0, False, '')
-    assert check('http.listener=0.0.0.0:9404') == (0, True, '')
+def test_the_check_names_missing_keys(cluster):
+    node = monitoring.enable(cluster.add(1))
     for setting, advice in ('kraft.http.metrics=token', 'set kraft.http.token'), ('kraft.http.metrics=no', 'open or token'), ('kraft.http.tls=true', KEYS):
-        assert advice in check(setting)[2]
+        assert advice in run(node, '--check-config', f'--override={setting}').stderr
