@@ -16,6 +16,7 @@ TOKEN = 'a-token-of-some-length'
 BEARER = {'Authorization': f'Bearer {TOKEN}'}
 WITH_TOKEN = {'kraft.http.token': TOKEN}
 WITHHELD = 'kraft_metrics_series_withheld'
+ELSEWHERE = '0x7f.1'  # a spelling that is not known as loopback
 
 
 def start(cluster, host, settings):
@@ -36,9 +37,9 @@ def families(text):
 
 
 @pytest.mark.parametrize(('host', 'settings', 'is_named'), [
-    ('0.0.0.0', {}, False), ('0.0.0.0', {'kraft.http.metrics': 'auto'}, False), (kraft.HOST, WITH_TOKEN, False), (kraft.HOST, {}, True),
-    ('0.0.0.0', WITH_TOKEN | {'kraft.http.metrics': 'open'}, True), ('0.0.0.0', {'kraft.http.console': 'open'}, True),
-    ('0.0.0.0', {'authorizer.class.name': None}, True)])
+    (ELSEWHERE, {}, False), (ELSEWHERE, {'kraft.http.metrics': 'auto'}, False), (kraft.HOST, WITH_TOKEN, False), (kraft.HOST, {}, True),
+    (ELSEWHERE, WITH_TOKEN | {'kraft.http.metrics': 'open'}, True), (ELSEWHERE, {'kraft.http.console': 'open'}, True),
+    (ELSEWHERE, {'authorizer.class.name': None}, True)])
 def test_the_settings_decide_and_not_the_address_of_the_scraper(cluster, host, settings, is_named):
     """The request comes over loopback, as a sidecar's does."""
     node = start(cluster, host, settings)

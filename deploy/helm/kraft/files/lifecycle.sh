@@ -76,7 +76,7 @@ mechanisms_of() {
     local address
     for address; do
         # shellcheck disable=SC2016
-        timeout 3 bash -c 'exec 3<>"/dev/tcp/$1/$2" && printf "$3" >&3 && dd bs=512 count=1 <&3' - "${address%:*}" "${address##*:}" \
+        timeout 3 bash -c 'exec 3<>"/dev/tcp/$1/$2" && printf "$3" >&3 && exec dd bs=512 count=1 <&3' - "${address%:*}" "${address##*:}" \
             '\x00\x00\x00\x19\x00\x11\x00\x01\x00\x00\x00\x00\xff\xff\x00\x0dSCRAM-SHA-512' 2>/dev/null | tr -c 'A-Z0-9-' ' ' | grep -E 'PLAIN|SCRAM' || true
     done
 }
