@@ -89,12 +89,12 @@ def test_new_files_of_logs_tiers_and_backups_are_closed_to_other_accounts(cluste
         kraft.admin(node.address, 'produce', topic, input=''.join(f'secret-{os.urandom(500).hex()}\n' for _ in range(2500)))
     kraft.admin(node.address, 'backup', 'create', backup)
     kraft.admin(node.address, 'topics', 'delete', 'deleted', '--yes')
-    kraft.wait_for('an upload', lambda: list(tier.rglob('*.log')), 60, 0.1)
+    kraft.wait_for('an upload', lambda: subprocess.run(['grep', '-rqs', 'secret-', tier]).returncode == 0, 60, 0.1)
     node.stop()
     made = [log, data, backup, *(path for top in (data, tier, backup) for path in top.rglob('*'))]
     assert [path for path in made if path.stat().st_mode & closed] == []
     assert all(path.stat().st_mode & 0o2000 for path in tier.rglob('*') if path.is_dir())
-    assert {path.stat().st_mode & 0o777 for path in (*data.rglob('*.log'), *tier.rglob('*.log'))} == {0o640 & ~umask}
+    assert {path.stat().st_mode & 0o777 for path in made if path.is_file() and b'secret-' in path.read_bytes()} == {0o640 & ~umask}
     assert data.parent.stat().st_mode & 0o777 == 0o755 & ~umask
 
 

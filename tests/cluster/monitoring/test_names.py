@@ -50,7 +50,7 @@ def test_the_settings_decide_and_not_the_address_of_the_scraper(cluster, host, s
 
 def test_without_the_token_no_path_names_anything_and_the_totals_stay(cluster):
     node = start(cluster, kraft.HOST, WITH_TOKEN)
-    kraft.admin(node.address, 'quotas', 'set', '--user', 'ANONYMOUS', '--client-id', 'hidden-client', '--quota', 'producer_byte_rate=10M')
+    kraft.admin(node.address, 'quotas', 'set', '--user', 'ANONYMOUS', '--client', 'hidden-client', '--quota', 'producer_byte_rate=10M')
     with monitoring.Named(node.port, 'hidden-client') as client:
         until('the quota', lambda: client.produce('hidden-topic', 0, wire.batch()) and 'hidden-client' in scrape(node, BEARER))
     monitoring.commit([node], 'hidden-group', 'hidden-topic', 0)
