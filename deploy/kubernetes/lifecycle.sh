@@ -100,9 +100,10 @@ with_scram() {
 
 refuses_scram() { [[ $(with_scram "$1" quorum describe 2>&1) == *SASL_AUTHENTICATION_FAILED* ]]; }
 
+# A follower's refusal comes after the login.
 accept_scram() {
-    local address
-    for address; do with_scram "$address" quorum describe &>/dev/null || return; done
+    local address answer
+    for address; do answer=$(with_scram "$address" quorum describe 2>&1) || [[ $answer == *NOT_LEADER_OR_FOLLOWER* ]] || return; done
 }
 
 # Every node must answer, since one that is down may come back as it was.
@@ -142,7 +143,9 @@ find_state() {
 use_logins() {
     local text scram=SCRAM-SHA-256,SCRAM-SHA-512 prefix=listener.name.controller line=$'\n'
     properties=$given_properties
+    export KAFKA_CONTROLLER_{USER,PASSWORD}
     [ "$1" != scram ] || return 0
+    export -n KAFKA_CONTROLLER_{USER,PASSWORD} # the start script would make an entry for only one mechanism
     text=$(<"$properties")
     [[ ${text#*"${line}sasl.enabled.mechanisms="} == PLAIN* ]] || text=${text/"${line}sasl.enabled.mechanisms="/${line}sasl.enabled.mechanisms=PLAIN,}
     text=${text/"$prefix.sasl.enabled.mechanisms=$scram"/$prefix.sasl.enabled.mechanisms=PLAIN,$scram}

@@ -70,7 +70,7 @@ def test_the_chart_of_0_7_rolls_to_scram(cluster, tmp_path):
     with pods.Pods(cluster, PASSWORD, 3, 2) as release:
         release.start(old)
         release.settle()
-        for job in 'kraft-check-controller', 'kraft-before-upgrade':
+        for job in 'kraft-check-broker', 'kraft-before-upgrade':
             done = release.job(new, job)
             assert done.returncode == 0, done.stderr
         release.roll(new, release.controllers[2:])
@@ -79,8 +79,13 @@ def test_the_chart_of_0_7_rolls_to_scram(cluster, tmp_path):
         assert states(release) == [('PLAIN', True)] * 5
 
         await_next_state(release, 'both')
+        release.roll(old, [release.controllers[2], release.controllers[1]])  # a rollback, and the next attempt
+        release.roll(new, release.controllers[2:])
+        assert sent(release, release.controllers[2]) == {'PLAIN'}
+        lose_volume(release, new, release.controllers[1])
+        await_next_state(release, 'both')
         lose_volume(release, new, release.brokers[1])
-        assert states(release) == [('PLAIN', True)] * 4 + [(SCRAM, True)]
+        assert states(release) == [('PLAIN', True), (SCRAM, True), ('PLAIN', True), ('PLAIN', True), (SCRAM, True)]
         release.roll(new, cluster.nodes[:4])
         assert states(release) == [(SCRAM, True)] * 5
 

@@ -52,7 +52,7 @@ def test_without_the_token_no_path_names_anything_and_the_totals_stay(cluster):
     node = start(cluster, kraft.HOST, WITH_TOKEN)
     kraft.admin(node.address, 'quotas', 'set', '--user', 'ANONYMOUS', '--client', 'hidden-client', '--quota', 'producer_byte_rate=10M')
     with monitoring.Named(node.port, 'hidden-client') as client:
-        until('the quota', lambda: client.produce('hidden-topic', 0, wire.batch()) and 'hidden-client' in scrape(node, BEARER))
+        until('the quota', lambda: client.produce('hidden-topic', wire.batch()) and 'hidden-client' in scrape(node, BEARER))
     monitoring.commit([node], 'hidden-group', 'hidden-topic', 0)
     until('the lag', lambda: 'kafka_consumergroup_lag{consumergroup="hidden-group"' in scrape(node, BEARER))
     assert 'hidden-topic-0' in request(node.http_port, '/can-restart?strict=1', BEARER).text
