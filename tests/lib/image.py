@@ -28,7 +28,7 @@ def busybox_applets():
     """A directory with the commands that the image takes from BusyBox; empty without it."""
     directory = pathlib.Path(kraft.BUILD, 'busybox')
     directory.mkdir(exist_ok=True)
-    for name in 'awk basename cat cut dirname env grep head hostname id realpath sed sleep sort stat tail tr'.split():
+    for name in 'awk basename cat cut dd dirname env grep head hostname id realpath sed sleep sort stat tail timeout touch tr'.split():
         with contextlib.suppress(FileExistsError):
             if shutil.which('busybox'):
                 (directory / name).symlink_to(shutil.which('busybox'))

@@ -60,6 +60,7 @@ class Pods(contextlib.AbstractContextManager):
     def localized(self, text, rendering, home):
         servers = ','.join(f'{kraft.HOST}:{node.controller_port}' for node in self.controllers)
         text = re.sub(r'(?m)^(controller.quorum.bootstrap.servers=).*', rf'\g<1>{servers}', text)
+        text = text.replace('/etc/kraft-hold', f'{self.cluster.root}/hold')
         return text.replace('/var/lib/kafka/data', home).replace('/mnt/shared/config', f'{home}.config').replace('/etc/kafka/docker/run', rendering.run)
 
     def variables(self, container, rendering, node, home):

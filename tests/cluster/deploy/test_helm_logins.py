@@ -2,6 +2,7 @@
 """The chart with logins and without TLS: its nodes use SCRAM, and those of the last release's chart get there without a stop."""
 import json
 import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -62,6 +63,36 @@ def test_a_new_cluster_neither_sends_nor_accepts_plain_and_can_change_its_passwo
         release.stop()
         release.start(new)
         release.settle()
+        assert states(release) == [(SCRAM, False)] * 4
+
+
+def test_the_manual_recovers_a_lost_quorum_of_nodes_that_use_scram(cluster):
+    new, hold = pods.Rendering(values(3, 1)), Path(cluster.root, 'hold')
+
+    def run(node, verb, *options):
+        subprocess.run([kraft.tool('kraft-format'), verb, '--config', f'{node.data}.config/node', *options], check=True, env={
+            'KAFKA_PROCESS_ROLES': 'controller', 'KAFKA_LISTENERS': f'CONTROLLER://{kraft.HOST}:{node.controller_port}'})
+
+    with pods.Pods(cluster, PASSWORD, 3, 1) as release:
+        release.start(new)
+        release.settle()
+        hold.mkdir()
+        for node in release.controllers:
+            node.kill()
+            shutil.rmtree(node.data)
+            (hold / f'kraft-controller-{node.id}').touch()
+        release.start(new, *release.controllers)
+        kraft.wait_for('the hold', lambda: all('this pod is held' in node.log_tail() for node in release.controllers), 60, 0.2)
+        first, *others = release.controllers
+        run(first, 'recover', '--bootstrap-server', release.brokers[0].address, '--without', '1,2')
+        (hold / 'kraft-controller-0').unlink()
+        kraft.wait_for('a leader', lambda: release.admin(first, 'quorum', 'describe', check=False).returncode == 0, 60, 0.5)
+        for node in others:
+            run(node, 'rejoin')
+        shutil.rmtree(hold)
+        release.settle()
+        kraft.wait_for('three voters', lambda: [row['role'] for row in json.loads(release.admin(
+            release.brokers[0], 'quorum', 'describe', '-o', 'json').stdout)['replicas']].count('follower') == 2, 60, 0.5)
         assert states(release) == [(SCRAM, False)] * 4
 
 
