@@ -201,7 +201,7 @@ static int write_files(struct vfs *fs, const char *dir, const struct raft_foundi
         info.voters = founders(f);
     }
     checkpoint_renumber(&info);
-    int err = checkpoint_write(fs, dir, &info, f->image, NULL, 0, msg);
+    int err = checkpoint_write(fs, dir, &info, f->image, f->values, f->values_count, msg);
     struct quorum_state state = {.term = f->term, .voted = -1};
     if (!err && f->term > 0)
         err = quorum_state_write(fs, dir, f->dynamic, f->cluster_id, info.voters, &state, msg);

@@ -11,7 +11,7 @@
 
 struct raft_founding {
     // The state to begin with, without an open metadata transaction's records. NULL makes an empty member,
-    // which gets the state from a leader; then only `term`, `dynamic` and `cluster_id` count.
+    // which gets the state from a leader; then only `term`, `dynamic`, `cluster_id` and `values` count.
     const struct image *image;
     log_offset
         end_offset;    // of the snapshot. Choose it above every copy, so that all brokers load the snapshot
@@ -19,8 +19,10 @@ struct raft_founding {
     bool dynamic;      // kraft.version 1; the voters need directory ids and endpoints then
     const struct quorum_voter *voters;
     uint32_t voters_count;
-    const char *cluster_id; // text form
-    time_ms now;            // for the snapshot's header
+    const char *cluster_id;     // text form
+    const struct slice *values; // encoded records that an empty member goes by until then, as after a format
+    uint32_t values_count;
+    time_ms now; // for the snapshot's header
 };
 
 // `dir` is the __cluster_metadata-0 of a stopped controller, whose lock the caller holds. It may be missing

@@ -52,6 +52,9 @@ int format_make_directory(const char *path, struct errmsg *msg); // with its par
 // The initial metadata records: feature levels, SCRAM users and the autopilot's mode. ERR_INVALID.
 int format_initial_records(const struct format_options *o, const struct server_config *c, struct arena *arena,
                            struct record_list *out, struct errmsg *msg);
+// The values of these records for a checkpoint, in the arena.
+int format_encode_records(const struct record_list *records, struct arena *arena, const struct slice **out,
+                          struct errmsg *msg);
 // Adds the record of one --add-scram. ERR_INVALID.
 int format_add_scram(const char *text, struct arena *arena, struct record_list *out, struct errmsg *msg);
 // kraft.version that --feature asks for; -1 none.

@@ -309,3 +309,20 @@ int format_initial_records(const struct format_options *o, const struct server_c
     history_begin(out);
     return rc;
 }
+
+int format_encode_records(const struct record_list *records, struct arena *arena, const struct slice **out,
+                          struct errmsg *msg)
+{
+    struct slice *values = arena_alloc(arena, (records->count + 1) * sizeof *values);
+    for (uint32_t i = 0; i < records->count; i++) {
+        size_t len = metadata_record_size(&records->items[i]);
+        uint8_t *bytes = arena_alloc(arena, len);
+        int rc = metadata_record_encode_into(&records->items[i], bytes);
+        if (rc) {
+            return err_set(msg, rc, "a metadata record cannot be written: %s", err_text(rc));
+        }
+        values[i] = slice_of(bytes, len);
+    }
+    *out = values;
+    return 0;
+}

@@ -5,6 +5,9 @@
 #include "tools/kraft-format/survey.h"
 
 #include "core/base/shell_word.h"
+#include "core/config/check.h"
+#include "core/metadata/image.h"
+#include "core/security/sasl_config.h"
 
 // The running node that knows the newest generation; NULL if none knows of a recovery.
 static const struct surveyed *find_recovered(const struct survey *s)
@@ -25,6 +28,47 @@ static bool is_left_out(const struct survey *s, const struct surveyed *recovered
     bool left_out = image && !generation_covers(image, applied, NULL);
     image_unref(image);
     return left_out;
+}
+
+static int add_credential_cb(const struct image_scram *c, void *data)
+{
+    record_list_add(data, METADATA_USER_SCRAM_CREDENTIAL, 0)->body.user_scram_credential =
+        (struct kp_user_scram_credential_record){.name = c->user,
+                                                 .mechanism = c->mechanism,
+                                                 .salt = c->salt,
+                                                 .stored_key = c->stored_key,
+                                                 .server_key = c->server_key,
+                                                 .iterations = c->iterations};
+    return 0;
+}
+
+// The leader must log in to this controller to send it the log, and SCRAM credentials are in that log. An
+// empty member would refuse the leader for ever. So it starts with the recovered quorum's credentials, as a
+// new controller does with those of --add-scram.
+static int copy_credentials(const struct survey *s, const struct surveyed *recovered, struct arena *arena,
+                            struct raft_founding *f, struct errmsg *msg)
+{
+    const struct server_config *c = s->local->config;
+    if (!sasl_is_required(c->controller_security))
+        return 0;
+    struct image *image = survey_fetch_image(s, recovered);
+    if (!image) {
+        enum sasl_mechanism own;
+        struct slice name = config_trim(config_values_get(&c->values, "sasl.mechanism.controller.protocol"));
+        if (!sasl_mechanism_find(name, &own) || !sasl_is_scram(own))
+            return 0;
+        return err_set(msg, ERR_IO,
+                       "node %d did not send its metadata, whose SCRAM credentials this controller needs to "
+                       "admit the leader. Nothing was changed; run the command again",
+                       recovered->id);
+    }
+    struct record_list records;
+    record_list_init(&records, arena);
+    (void)image_scram_each(image, add_credential_cb, &records);
+    int err = format_encode_records(&records, arena, &f->values, msg);
+    f->values_count = records.count;
+    image_unref(image);
+    return err;
 }
 
 static void print_choice(node_id id)
@@ -94,8 +138,12 @@ static int rejoin(struct survey *s, bool dry_run, struct errmsg *msg)
     }
     struct raft_founding f = {
         .term = theirs->generation, .dynamic = theirs->dynamic, .cluster_id = s->cluster_id};
-    err = local_node_prepare(local, msg);
+    struct arena arena;
+    arena_init(&arena);
+    err = copy_credentials(s, recovered, &arena, &f, msg);
+    err = err ? err : local_node_prepare(local, msg);
     err = err ? err : local_node_found(local, &f, msg);
+    arena_fini(&arena);
     if (err == 0)
         print_next_steps(local, f.dynamic, left_out);
     return err;

@@ -259,20 +259,13 @@ static int write_checkpoint(struct work *w, struct errmsg *msg)
     struct timespec now;
     (void)clock_gettime(CLOCK_REALTIME, &now);
     f.now = (time_ms)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-    struct slice *values = arena_alloc(&w->arena, (w->records.count + 1) * sizeof *values);
-    for (uint32_t i = 0; i < w->records.count; i++) {
-        size_t len = metadata_record_size(&w->records.items[i]);
-        uint8_t *bytes = arena_alloc(&w->arena, len);
-        int rc = metadata_record_encode_into(&w->records.items[i], bytes);
-        if (rc) {
-            return err_set(msg, rc, "a metadata record cannot be written: %s", err_text(rc));
-        }
-        values[i] = slice_of(bytes, len);
+    int rc = format_encode_records(&w->records, &w->arena, &f.values, msg);
+    if (rc) {
+        return rc;
     }
-    f.values = values;
     f.values_count = w->records.count;
     char *log = path_join(w->c->metadata_log_dir, METADATA_DIR);
-    int rc = raft_format_write(w->fs, log, &f, msg);
+    rc = raft_format_write(w->fs, log, &f, msg);
     mem_free(log);
     return rc;
 }

@@ -92,7 +92,7 @@ def test_the_manual_recovers_a_lost_quorum_of_nodes_that_use_scram(cluster):
         shutil.rmtree(hold)
         release.settle()
         kraft.wait_for('three voters', lambda: [row['role'] for row in json.loads(release.admin(
-            release.brokers[0], 'quorum', 'describe', '-o', 'json').stdout)['replicas']].count('follower') == 2, 60, 0.5)
+            release.brokers[0], 'quorum', 'describe', '-o', 'json').stdout)['replicas']].count('voter') == 2, 60, 0.5)
         assert states(release) == [(SCRAM, False)] * 4
 
 
