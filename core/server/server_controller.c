@@ -182,6 +182,8 @@ static void register_controller(struct server *s, const struct quorum_opts *q)
                                            .cluster_id = s->cluster_id,
                                            .endpoints = q->endpoints,
                                            .endpoints_count = q->endpoints_count,
+                                           .may_join = server_observer_may_join,
+                                           .data = s,
                                            .auto_join = s->config->auto_join};
     s->membership = controller_membership_create(&m);
 }

@@ -31,6 +31,13 @@ struct server_observer {
     struct metadata_follower *follower; // NULL on a combined node, and for a voter
 };
 
+// Two processes that register under one node id would overwrite each other for ever.
+static void register_if_outside(struct server_observer *o)
+{
+    if (o->standing == STANDING_OUTSIDE)
+        controller_registration_image(o->server->registration, controller_node_image(o->server->controller));
+}
+
 static void take_image(struct server_observer *o, const struct image *image)
 {
     struct server *s = o->server;
@@ -38,6 +45,7 @@ static void take_image(struct server_observer *o, const struct image *image)
         return;
     controller_node_follow_image(s->controller, image);
     server_recheck_peers(s, controller_node_image(s->controller));
+    register_if_outside(o);
     if (s->broker_loop)
         return;
     tls_config_follow(s->opts.tls, s->config->id, controller_node_image(s->controller), &s->tls_image);
@@ -118,9 +126,16 @@ static void observe(struct server_observer *o, const struct kp_observe_quorum_re
     if (image_offset(controller_node_image(s->controller)) + 1 < o->committed)
         return;
     remember_voters(o);
-    // Two processes that register under one node id would overwrite each other for ever.
-    if (standing == STANDING_OUTSIDE)
-        controller_registration_image(s->registration, controller_node_image(s->controller));
+    register_if_outside(o);
+}
+
+// A controller that became a voter and was then refused would cost a quorum of one its majority. One whose id
+// is in use cannot register, and only asks so that the refusal is logged.
+bool server_observer_may_join(void *server)
+{
+    const struct server *s = server;
+    return s->observer->standing == STANDING_ID_IN_USE ||
+           controller_registration_is_admitted(s->registration);
 }
 
 // A removed voter is not sent the entry that removes it.

@@ -258,6 +258,7 @@ int16_t server_kraft_version(const struct server *s);           // any thread
 
 // server_observer.c; on the controller loop, except for the last one
 void server_observer_start(struct server *s);
+bool server_observer_may_join(void *server); // for controller_membership_opts
 void server_observer_stop(struct server *s); // before the channel `registrations` is closed
 void server_observer_free(struct server *s); // after the loops have ended
 

@@ -149,7 +149,7 @@ static void look(struct node_timer *t)
     bool moved = self && self->is_voter && m->seen->leader >= 0 && !has_own_endpoints(m, &self->voter);
     if (moved && !quorum_may_be_clone(m->opts.quorum))
         send(m, false);
-    else if (!self && m->opts.auto_join)
+    else if (!self && m->opts.auto_join && m->opts.may_join(m->opts.data))
         send(m, true);
 }
 

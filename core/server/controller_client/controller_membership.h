@@ -27,7 +27,9 @@ struct controller_membership_opts {
     const char *cluster_id;                  // text form; outlives this
     const struct quorum_endpoint *endpoints; // where others reach this controller; copied
     uint32_t endpoints_count;                // of them
-    bool auto_join;                          // controller.quorum.auto.join.enable
+    bool (*may_join)(void *data);            // asked before each attempt to join
+    void *data;
+    bool auto_join; // controller.quorum.auto.join.enable
 };
 
 struct controller_membership *controller_membership_create(const struct controller_membership_opts *opts);

@@ -23,6 +23,7 @@ struct controller_registration {
     struct uuid incarnation;                  // new at every start of the process
     struct channel_request request;           // the one request
     bool wanted;                              // the image lacks us
+    bool admitted;                            // it has registered, or the metadata has no such record
     bool in_flight;                           // it is under way
     struct node_timer timer;                  // tries again
     struct log_limit refused_limit;           // of the line that tells of a refusal
@@ -71,6 +72,7 @@ static enum channel_verdict answer(struct channel_request *cr, int err, const vo
     if (error == KE_NOT_CONTROLLER)
         return CHANNEL_ELSEWHERE;
     r->in_flight = false;
+    r->admitted |= error == KE_NONE;
     if (err == ERR_CANCELED || error == KE_NONE)
         return CHANNEL_DONE;
     if (a && error == KE_SECURITY_DISABLED)
@@ -115,7 +117,13 @@ void controller_registration_image(struct controller_registration *r, const stru
     const struct image_controller *c = image_controller(image, r->opts.id);
     r->wanted = image_metadata_version(image) >= REGISTRATION_FROM &&
                 (!c || !uuid_equal(c->incarnation, r->incarnation));
+    r->admitted |= !r->wanted && image_metadata_version(image) > 0;
     send(r);
+}
+
+bool controller_registration_is_admitted(const struct controller_registration *r)
+{
+    return r->admitted;
 }
 
 void controller_registration_free(struct controller_registration *r)

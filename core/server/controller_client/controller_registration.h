@@ -31,6 +31,8 @@ struct controller_registration *
 controller_registration_create(const struct controller_registration_opts *opts);
 // A newer image: registers when it does not hold this start of the process.
 void controller_registration_image(struct controller_registration *r, const struct image *image);
+// Whether the cluster can no longer refuse this process.
+bool controller_registration_is_admitted(const struct controller_registration *r);
 void controller_registration_free(struct controller_registration *r);
 
 #endif

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <cmocka.h>
 
 #include "core/base/hash.h"
@@ -229,6 +230,37 @@ static void a_flood_of_names_is_bounded_and_spares_the_rare_writer(void **state)
     assert_int_equal(report.rights->idle_ms, 31 * DAY_US / 1000);
 }
 
+static void more_uses_than_the_filter_holds_leave_the_lock_alone_and_admit_a_gap(void **state)
+{
+    struct request_context *ctx = user("fleet");
+    char id[16];
+    for (int i = 0; i < 400000; i++) { // one entry, but a mark for each client id
+        ctx->client_id = slice_of(id, (size_t)snprintf(id, sizeof id, "c%d", i));
+        assert_true(authorize(ctx, ACL_WRITE, ACL_TOPIC, SLICE_LIT("orders")));
+    }
+    lost_rights_report report = without_default();
+    assert_true(report.overflowed && report.rights_count == 1);
+    assert_false(slice_equal_str(report.rights->client_ids[USED_RIGHTS_CLIENTS_MAX - 1], "c399999"));
+    now += USED_RIGHTS_PERIOD_US;
+    assert_true(authorize(user("later"), ACL_WRITE, ACL_TOPIC, SLICE_LIT("orders")));
+    assert_int_equal(without_default().rights_count, 2);
+}
+
+static mono_us read_running_clock(struct node *node)
+{
+    return now += 50000;
+}
+
+static void a_question_that_takes_too_long_gets_a_partial_answer(void **state)
+{
+    for (int i = 0; i < 100; i++)
+        assert_true(authorize(user("shop"), ACL_READ, ACL_TOPIC, slice_str(arena_printf(&arena, "t%d", i))));
+    authorizer.clock = read_running_clock;
+    const lost_rights_report report = without_default();
+    assert_true(report.truncated);
+    assert_in_range(report.rights_count, 1, 10);
+}
+
 static void a_use_keeps_its_last_time_and_its_latest_client_ids(void **state)
 {
     struct request_context *ctx = user("shop");
@@ -269,6 +301,8 @@ TEST_GROUP("lost_rights")
         TEST(one_topic_is_enough_for_a_listing_and_an_idempotent_producer),
         TEST(a_node_loses_what_the_default_gives_only_to_nodes),
         TEST(a_flood_of_names_is_bounded_and_spares_the_rare_writer),
+        TEST(more_uses_than_the_filter_holds_leave_the_lock_alone_and_admit_a_gap),
+        TEST(a_question_that_takes_too_long_gets_a_partial_answer),
         TEST(a_use_keeps_its_last_time_and_its_latest_client_ids),
         TEST(only_an_administrator_learns_that_a_pattern_hits_a_hidden_topic),
     };
