@@ -408,6 +408,10 @@ def settings_of(values):
     return dict(line.split('=', 1) for line in text.splitlines() if line)
 
 
+def test_turning_acls_off_is_a_choice_that_the_cluster_admits():
+    assert settings_of({'sasl': {'secretName': 'logins', 'acls': False}})['authorizer.class.name'] == ''
+
+
 @pytest.mark.parametrize(('config', 'networks'), [({}, '0.0.0.0/0,::/0'), ({'kraft.open.listener.networks': ''}, '')])
 def test_pods_with_public_addresses_get_in_unless_the_values_say_otherwise(config, networks):
     assert settings_of({'config': config})['kraft.open.listener.networks'] == networks

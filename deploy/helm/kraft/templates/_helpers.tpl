@@ -115,6 +115,9 @@ listener.name.external.sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512
 {{- if .Values.sasl.acls }}
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:kraft-node{{ with index .Values.config "super.users" }};{{ . }}{{ end }}
+{{- else }}
+{{- /* A node that merely lacked the key would be refused by a cluster that has had ACLs. */}}
+authorizer.class.name=
 {{- end }}
 {{- end }}
 {{- if kindIs "bool" .Values.syncWrites }}
