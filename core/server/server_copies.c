@@ -121,17 +121,22 @@ static bool has_secrets(const struct image *image)
     return image_scram_each(image, any_user, NULL) != 0 || image_config_each(image, any_password, NULL) != 0;
 }
 
+// Only a controller would refuse such a node, and none need be running.
+#define LOST_AUTHORIZER "the node has enforced ACLs, but its file now lacks authorizer.class.name"
+static bool has_lost_authorizer(const struct server *s, const struct image *image)
+{
+    return image && node_authorizer_of_file(&s->config->values) == AUTHORIZER_UNSET &&
+           node_authorizer_was_on(image, s->config->id);
+}
+
 static void encode(struct node_job *job)
 {
     struct copy_call *call = LIST_ENTRY(job, struct copy_call, job);
     const struct server *s = call->owner->server;
     if (call->error != KE_NONE)
         return;
-    // Only a controller would refuse this node, and none need be running.
-    if (call->in.with_records && node_authorizer_of_file(&s->config->values) == AUTHORIZER_UNSET &&
-        node_authorizer_was_on(call->copy.image, s->config->id))
-        call->error = err_set(&call->why, KE_CLUSTER_AUTHORIZATION_FAILED,
-                              "the node has enforced ACLs, but its file now lacks authorizer.class.name");
+    if ((call->in.with_records || call->in.with_logs) && has_lost_authorizer(s, call->copy.image))
+        call->error = err_set(&call->why, KE_CLUSTER_AUTHORIZATION_FAILED, LOST_AUTHORIZER);
     else if (call->in.with_records && !call->may_see_secrets && has_secrets(call->copy.image))
         call->error =
             err_set(&call->why, KE_CLUSTER_AUTHORIZATION_FAILED,
@@ -195,6 +200,8 @@ static void ask_broker(struct node_task *task)
     call->copy.header.active_controller = active;
     if (call->in.fence_below > 0 && active >= 0)
         call->error = err_set(&call->why, KE_INVALID_REQUEST, "it follows the active controller %d", active);
+    else if (call->in.fence_below > 0 && has_lost_authorizer(s, metadata_history_image(s->history)))
+        call->error = err_set(&call->why, KE_CLUSTER_AUTHORIZATION_FAILED, LOST_AUTHORIZER);
     if (call->in.fence_below > 0 && call->error == KE_NONE)
         metadata_history_fence(s->history, call->in.fence_below, call, leave_broker);
     else

@@ -10,6 +10,7 @@
 #include "core/controller/controller.h"
 #include "core/controller/partition_invariant.h"
 #include "core/metadata/metadata_version.h"
+#include "core/metadata/node_features.h"
 #include "core/metadata/release.h"
 #include "core/metadata/replay.h"
 #include "core/metadata/snapshot.h"
@@ -33,6 +34,7 @@ struct cluster {
     struct record_list records;          // records of the last operation
     uint64_t seed;                       // of the random bits
     struct image *img;                   // owned
+    enum node_authorizer authorizer;     // that brokers register
 };
 
 static inline uint64_t cluster_random(void *data)
@@ -131,10 +133,15 @@ cluster_registration(struct cluster *k, broker_id id, uint64_t incarnation, cons
     in->listeners[0].port = 9092;
     int32_t count;
     const struct feature_range *ranges = feature_ranges(&count);
-    in->features = arena_zalloc(&k->arena, ((size_t)count + 1) * sizeof *in->features);
-    in->features_count = count + 1; // without the last one it is a broker of the first release
-    in->features[count].name = SLICE_LIT(FEATURE_RELEASE);
-    in->features[count].max_supported_version = RELEASE_CURRENT;
+    in->features = arena_zalloc(&k->arena, ((size_t)count + 2) * sizeof *in->features);
+    in->features_count = count;
+    if (k->authorizer != AUTHORIZER_UNSET) {
+        in->features[in->features_count].name = SLICE_LIT(FEATURE_AUTHORIZER);
+        in->features[in->features_count++].max_supported_version = (int16_t)k->authorizer;
+    }
+    // Without the last one it is a broker of the first release.
+    in->features[in->features_count].name = SLICE_LIT(FEATURE_RELEASE);
+    in->features[in->features_count++].max_supported_version = RELEASE_CURRENT;
     for (int32_t i = 0; i < count; i++) {
         in->features[i].name = slice_str(ranges[i].name);
         in->features[i].min_supported_version = ranges[i].min;

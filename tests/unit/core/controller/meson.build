@@ -24,6 +24,7 @@ groups = [
   'min_isr',
   'mirror_switches',
   'move_plan',
+  'node_authorizers',
   'partition_invariant',
   'partitions',
   'default_copies',

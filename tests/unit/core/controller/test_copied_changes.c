@@ -42,6 +42,7 @@ static int start(void **state)
 {
     static struct cluster one;
     cluster_init(k = &one);
+    k->authorizer = AUTHORIZER_DENIES;
     cluster_brokers(k, 1, 1);
     set_mirror(MIRROR_MIRRORING, VERSION);
     return 0;

@@ -112,6 +112,7 @@ static int set_up(void **state)
 {
     struct cluster *k = *state = test_malloc(sizeof *k);
     cluster_init(k);
+    k->authorizer = AUTHORIZER_DENIES;
     k->c.voters.has = is_voter;
     cluster_brokers(k, 1, 2);
     return set_password(k, "secret", false);
