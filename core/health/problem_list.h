@@ -338,6 +338,11 @@ PROBLEM(BROKER_RIGHT_MISSING, "broker_right_missing", WARNING, "brokers",
     "broker {node} lacks a right for part of its work", "{count} logins of brokers lack a right for part of their work",
     "use kraft-admin acls add or remove to allow the operation that health names, or put the broker's "
     "principal in super.users on every node. 'kraft-admin acls list' shows the present ACLs")
+PROBLEM(NODE_ALLOWS_MORE, "node_allows_more", WARNING, "brokers",
+    "node {node} lets in clients that other nodes deny, because its file has {detail}",
+    "{count} settings let in clients on some nodes that other nodes deny",
+    "remove that setting from the node's file, and restart the node. During a rolling restart that changes the "
+    "setting, go on with the other nodes")
 PROBLEM(NO_ADMINISTRATOR, "no_administrator", WARNING, "quorum",
     "no user can grant rights on the cluster or manage other users",
     "no user can grant rights on the cluster or manage other users",

@@ -29,6 +29,18 @@ static inline enum node_authorizer node_authorizer_of_file(const struct config_v
     return allows ? AUTHORIZER_ALLOWS : AUTHORIZER_DENIES;
 }
 
+static inline bool node_has_anonymous_super_user(const struct config_values *file)
+{
+    struct slice list = config_values_get(file, "super.users");
+    for (size_t start = 0, end = 0; start < list.len; start = ++end) {
+        while (end < list.len && list.data[end] != ';')
+            end++;
+        if (slice_equal_str(config_trim(slice_of(list.data + start, end - start)), "User:ANONYMOUS"))
+            return node_authorizer_of_file(file) >= AUTHORIZER_ALLOWS;
+    }
+    return false;
+}
+
 // Kafka's features, then the pseudo-features of release.h. `file` is the node's; `mark` is one more
 // pseudo-feature, without levels. Both may be NULL. `boot_id` is 0 if it is not known.
 static inline const struct feature_range *node_features(struct arena *arena, const struct config_values *file,
@@ -38,7 +50,7 @@ static inline const struct feature_range *node_features(struct arena *arena, con
                                          FEATURE_SHARES_MIN_ISR};
     const size_t stated_count = sizeof stated / sizeof *stated;
     const struct feature_range *kafka = feature_ranges(count);
-    struct feature_range *all = arena_alloc(arena, ((size_t)*count + stated_count + 4) * sizeof *all);
+    struct feature_range *all = arena_alloc(arena, ((size_t)*count + stated_count + 5) * sizeof *all);
     memcpy(all, kafka, (size_t)*count * sizeof *all);
     all[(*count)++] = (struct feature_range){FEATURE_RELEASE, 0, RELEASE_CURRENT};
     for (size_t i = 0; file && i < stated_count; i++) {
@@ -51,6 +63,8 @@ static inline const struct feature_range *node_features(struct arena *arena, con
     if (file && node_authorizer_of_file(file) != AUTHORIZER_UNSET)
         all[(*count)++] =
             (struct feature_range){FEATURE_AUTHORIZER, 0, (int16_t)node_authorizer_of_file(file)};
+    if (file && node_has_anonymous_super_user(file))
+        all[(*count)++] = (struct feature_range){FEATURE_ANONYMOUS_SUPER, 0, 1};
     if (boot_id != 0)
         all[(*count)++] = (struct feature_range){
             arena_printf(arena, FEATURE_KERNEL "%llx", (unsigned long long)boot_id), 0, 0};

@@ -25,7 +25,8 @@
 #define FEATURE_TRANSACTIONS_MIN_ISR "kraft.transaction.state.log.min.isr"
 #define FEATURE_SHARES_MIN_ISR "kraft.share.coordinator.state.topic.min.isr"
 #define FEATURE_AUTHORIZER                                                                                   \
-    "kraft.authorizer"                     // its maximum is an enum node_authorizer, if the file has the key
+    "kraft.authorizer" // its maximum is an enum node_authorizer, if the file has the key
+#define FEATURE_ANONYMOUS_SUPER "kraft.anonymous.super.user" // with an authorizer, if super.users says so
 #define FEATURE_SEPARATE "kraft.separate:" // a controller that is no broker; its broker.rack, if any, follows
 #define FEATURE_KERNEL                                                                                       \
     "kraft.kernel:" // a hash of the boot id follows, which containers share with their host

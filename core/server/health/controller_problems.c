@@ -4,6 +4,7 @@
 #include "core/server/health/node_problems.h"
 
 #include "core/base/mem.h"
+#include "core/controller/file_counts.h"
 #include "core/controller/moves/move_stalls.h"
 #include "core/controller/security/lockout.h"
 #include "core/controller/security/node_authorizers.h"
@@ -108,6 +109,15 @@ void problem_of_login(struct problems *list, const struct image *image, node_id 
                                                      : "does not exist");
 }
 
+// The next step of these problems is to grant the right, which here would grant it to everybody.
+static const char *unnamed_advice(const struct node_login *login)
+{
+    return slice_equal_str(login->user, "ANONYMOUS") ? " (that is everybody without a login, so rather give "
+                                                       "the listener between the nodes SASL, or "
+                                                       "ssl.client.auth=required)"
+                                                     : "";
+}
+
 // A node with one principal on both listeners is listed once.
 static void examine_logins(struct problems *list, const struct controller *c)
 {
@@ -120,27 +130,44 @@ static void examine_logins(struct problems *list, const struct controller *c)
             problem_of_login(list, c->image, login.node, login.mechanism, login.user);
         was_lost = lost;
         if (lockout_bars_voter(c, &login))
-            problems_add(list, PROBLEM_VOTER_NOT_SUPER_USER, OF_NODE(login.node), "User:%s",
-                         AUDIT_TEXT(login.user));
+            problems_add(list, PROBLEM_VOTER_NOT_SUPER_USER, OF_NODE(login.node), "User:%s%s",
+                         AUDIT_TEXT(login.user), unnamed_advice(&login));
         struct node_right right;
         bool lacks = lockout_missing_right(c, &login, &right);
         bool denied = lacks && right.operation == ACL_CLUSTER_ACTION;
         if (lacks && !(denied && was_denied && same_user))
             problems_add(list, denied ? PROBLEM_NODE_RIGHT_LOST : PROBLEM_BROKER_RIGHT_MISSING,
-                         OF_NODE(login.node), "User:%s lacks %s", AUDIT_TEXT(login.user),
-                         node_right_text(&right, list->arena));
+                         OF_NODE(login.node), "User:%s lacks %s%s", AUDIT_TEXT(login.user),
+                         node_right_text(&right, list->arena), unnamed_advice(&login));
         was_denied = denied;
     }
+}
+
+// Only brokers are compared, since controllers with a plaintext listener need that super user.
+static void examine_anonymous_super_users(struct problems *list, const struct image *image)
+{
+    bool any_lacks_it = false;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b)) != NULL;)
+        any_lacks_it |= !b->fenced &&
+                        node_authorizer_of(b->features, b->features_count) >= AUTHORIZER_ALLOWS &&
+                        file_count_of(b, FEATURE_ANONYMOUS_SUPER) == 0;
+    for (const struct image_broker *b = NULL; any_lacks_it && (b = image_broker_next(image, b)) != NULL;)
+        if (!b->fenced && file_count_of(b, FEATURE_ANONYMOUS_SUPER) > 0)
+            problems_add(list, PROBLEM_NODE_ALLOWS_MORE, OF_NODE(b->id), "User:ANONYMOUS in super.users");
 }
 
 // An empty value is admitted, but it may come from a variable that nobody has set.
 static void examine_authorizers(struct problems *list, const struct controller *c)
 {
+    examine_anonymous_super_users(list, c->image);
     if (!node_authorizers_restrict(c))
         return;
     for (enum node_authorizer without = AUTHORIZER_UNSET; without <= AUTHORIZER_OFF; without++)
         for (node_id id = -1; (id = node_authorizer_next(c, without, id)) >= 0;)
             problems_add(list, PROBLEM_AUTHORIZER_MISSING, OF_NODE(id), NULL);
+    bool any_denies = node_authorizer_next(c, AUTHORIZER_DENIES, -1) >= 0;
+    for (node_id id = -1; any_denies && (id = node_authorizer_next(c, AUTHORIZER_ALLOWS, id)) >= 0;)
+        problems_add(list, PROBLEM_NODE_ALLOWS_MORE, OF_NODE(id), "allow.everyone.if.no.acl.found=true");
 }
 
 static void examine_latency(struct problems *list, struct controller_node *cn)

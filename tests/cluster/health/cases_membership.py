@@ -60,6 +60,20 @@ def broker_that_the_roll_has_left_out(cluster, operator):
     node_logins.restart(brokers[11], AUTHORIZER)
 
 
+@case('node_allows_more', slow=False)
+def broker_that_keeps_the_settings_of_the_transition(cluster, operator):
+    brokers = node_logins.start(cluster, {**AUTHORIZER, 'super.users': 'User:node;User:alice; User:ANONYMOUS'}, controllers=1, brokers=2)
+    node_logins.restart(brokers[11], {'allow.everyone.if.no.acl.found': 'true'})
+    assert operator.sees(brokers[11]).startswith('node 11 lets in clients that other nodes deny, because its file has allow.everyone')
+    node_logins.restart(brokers[11], {'allow.everyone.if.no.acl.found': None})
+    everything = ('--principal', 'User:ANONYMOUS', '--operation', 'all', '--cluster', '--topic', '*', '--group', '*')
+    kraft.admin(brokers[11].address, 'acls', 'add', *everything)  # for the test's own commands
+    node_logins.restart(brokers[12], {'super.users': 'User:node;User:alice'})
+    kraft.wait_for('the other setting', lambda: operator.sees(brokers[11]).endswith('has User:ANONYMOUS in super.users'))
+    operator.follows()
+    node_logins.restart(brokers[11], {'super.users': 'User:node;User:alice'})
+
+
 @case('voter_not_super_user')
 def voter_that_only_an_acl_admits(cluster, operator):
     brokers = node_logins.start(cluster, OPEN, controllers=3, combined=True)
