@@ -180,7 +180,8 @@ def test_a_deleted_user_loses_its_connection_to_the_quorum(pair):
 
 def test_the_nodes_keep_their_connections_if_their_own_user_is_deleted_by_force(cluster):
     broker = node_logins.start(cluster, controllers=1, brokers=1)[11]
-    kraft.wait_for('the login report', lambda: 'without it' in kraft.admin(broker.address, 'users', 'delete', 'alice', '--dry-run', check=False).stderr, 30, 0.1)
+    trial = 'users', 'delete', 'alice', '--dry-run'
+    kraft.wait_for('the login report', lambda: 'without it' in kraft.admin(broker.address, *trial, check=False).stderr, 30, 0.1)
     users(broker, 'set', 'other', password='secret')
     with logged_in(cluster.nodes[0].controller_port, 'alice', 'alice-secret') as like_the_node, \
             logged_in(cluster.nodes[0].controller_port, 'other', 'secret') as other:
@@ -238,7 +239,8 @@ def shakes_hands(network, source, port, identity):
 def test_an_open_listener_takes_no_public_address(cluster, network, tmp_path):
     here, authority = network.addresses['node'], certificates.Authority(tmp_path)
     identity = authority.issue('/CN=node')
-    listeners = {'PLAINTEXT': ':9092', 'CONTROLLER': ':9093', 'ZEROS': '0.0.0.0:9094', 'NAMED': f'{here}:9095', 'SASL': ':9096', 'TLS': ':9097', 'MUTUAL': ':9098'}
+    listeners = {'PLAINTEXT': ':9092', 'CONTROLLER': ':9093', 'ZEROS': '0.0.0.0:9094', 'NAMED': f'{here}:9095',
+                 'SASL': ':9096', 'TLS': ':9097', 'MUTUAL': ':9098'}
     node = cluster.add(1, bootstrap=f'{here}:9093', extra={
         'listeners': ','.join(f'{name}://{at}' for name, at in listeners.items()), 'http.listener': ':9404', 'kraft.http.token': 'guards-only-the-console',
         'advertised.listeners': ','.join(f'{name}://{here}:{at[-4:]}' for name, at in listeners.items()),
