@@ -215,6 +215,18 @@ static void renew(struct node_tls *t, struct tls_settings *s, bool restoring)
               "listener=%s reason=\"%s\"", t->use.listener, msg.text);
 }
 
+// An expired certificate that stands in the trust store is still trusted, so the dates alone would raise a
+// false alarm. A handshake decides.
+static void look_at_expiry(struct node_tls *t)
+{
+    time_ms now = (time_ms)time(NULL) * 1000, above = t->status.authority.expires;
+    bool has_expired = t->status.expires <= now || (above != 0 && above <= now);
+    bool parts_nodes = t->use.accepts && t->use.dials && has_expired && !tls_connects_to_itself(t->context);
+    mutex_lock(&t->owner->mutex);
+    t->status.parts_nodes = parts_nodes;
+    mutex_unlock(&t->owner->mutex);
+}
+
 static void look_at_http_stores(struct certificates *c)
 {
     for (unsigned i = 0; i < c->http_count; i++) {
@@ -239,6 +251,7 @@ static void renew_all(struct node_job *job)
         current_settings(&c->listeners[i], &s);
         renew(&c->listeners[i], &s, restoring);
         tls_settings_fini(&s);
+        look_at_expiry(&c->listeners[i]);
     }
     look_at_http_stores(c);
 }

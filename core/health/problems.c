@@ -112,6 +112,7 @@ void problems_add(struct problems *list, enum problem problem, struct problem_su
         insert(list, &f);
         return;
     }
+    known->subject.between_nodes |= !overflows && subject.between_nodes;
     if (!overflows && !problem_adds_up(f.type))
         return; // the same again
     count_in(known, 1);
@@ -137,6 +138,8 @@ void problems_merge(struct problems *list, const struct finding *f)
         insert(list, f);
     else if (overflows)
         count_in(known, f->count);
+    else
+        known->subject.between_nodes |= f->subject.between_nodes;
 }
 
 // ---- words ----------------------------------------------------------------------------------------------

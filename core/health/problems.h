@@ -33,6 +33,7 @@ struct problem_subject {
     struct slice topic;     // of the first partition that has the problem
     partition_id partition; // and its index
     int32_t replicas;       // that its topic needs to take writes while one is down; 0 not known
+    bool between_nodes;     // a listener that the nodes use, and on which they now fail to connect
 };
 #define OF_CLUSTER ((struct problem_subject){.node = -1})
 #define OF_NODE(id) ((struct problem_subject){.node = (id)})

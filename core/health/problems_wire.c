@@ -36,6 +36,7 @@ struct kp_describe_problems_response problems_to_response(const struct problems 
                            .topic = f->subject.topic,
                            .partition_index = f->subject.partition,
                            .replicas = f->subject.replicas,
+                           .between_nodes = f->subject.between_nodes,
                            .count = f->count,
                            .detail = slice_str(f->detail),
                            .sentence = slice_str(finding_sentence(f, list->arena)),
@@ -71,11 +72,12 @@ void problems_take_response(struct problems *list, const struct kp_describe_prob
 {
     for (int32_t i = 0; i < response->problems_count && i < FINDINGS_TAKEN_MAX; i++) {
         const wire_problem *p = &response->problems[i];
-        struct finding f = {.type = type_of(list->arena, p),
-                            .subject = {p->node_id, p->mirror, p->topic, p->partition_index, p->replicas},
-                            .count = p->count > 0 ? p->count : 1,
-                            .detail = text_of(list->arena, p->detail),
-                            .details = PROBLEM_DETAILS_MAX + 1};
+        struct finding f = {
+            .type = type_of(list->arena, p),
+            .subject = {p->node_id, p->mirror, p->topic, p->partition_index, p->replicas, p->between_nodes},
+            .count = p->count > 0 ? p->count : 1,
+            .detail = text_of(list->arena, p->detail),
+            .details = PROBLEM_DETAILS_MAX + 1};
         problems_merge(list, &f);
     }
 }

@@ -21,6 +21,7 @@ struct tls_status {
     time_ms expires;                // end of the certificate in use; 0: there is none
     struct tls_authority authority; // may end before it
     bool refused;                   // the latest stores were refused, so older ones are in use
+    bool parts_nodes;               // the nodes use this listener, and an expiry now fails their handshakes
 };
 
 struct tls_provider {

@@ -25,6 +25,11 @@ static const char *try_handshake(const struct tls_context *client, const struct 
     return failure;
 }
 
+bool tls_connects_to_itself(const struct tls_context *context)
+{
+    return !try_handshake(context, context);
+}
+
 static bool keeps_alternative_names(const X509 *previous, const X509 *next)
 {
     GENERAL_NAMES *before = X509_get_ext_d2i(previous, NID_subject_alt_name, NULL, NULL);
@@ -97,7 +102,7 @@ int tls_check(const struct tls_settings *s, const struct tls_context *previous,
                        "valid, and the trust store must hold its authority",
                        reason);
     // Other nodes may still use the old stores, unless those have stopped working, as after expiry.
-    if (previous && !try_handshake(previous, previous) &&
+    if (previous && tls_connects_to_itself(previous) &&
         ((reason = try_handshake(previous, next)) || (reason = try_handshake(next, previous))))
         return err_set(msg, ERR_INVALID,
                        "nodes with the old and the new stores could not connect (%s): first make all nodes "

@@ -9,5 +9,7 @@
 // reason.
 int tls_check(const struct tls_settings *s, const struct tls_context *previous,
               const struct tls_context *next, struct errmsg *msg);
+// Whether two nodes with these stores could connect now.
+bool tls_connects_to_itself(const struct tls_context *context);
 
 #endif

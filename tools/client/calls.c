@@ -7,6 +7,7 @@
 #include <pthread.h>
 
 #include "core/base/mem.h"
+#include "tools/client/rejection.h"
 
 #define LANE_STACK_BYTES (1 << 20) // there may be hundreds
 
@@ -132,4 +133,12 @@ struct kclient_node_call *kclient_calls_run(struct kclient *c, const struct kcli
             finish_lane(l, list->arena);
     mem_free(lanes);
     return list->first;
+}
+
+enum kclient_rejection kclient_rejection_of(struct kclient *c, const struct kclient_node_call *call)
+{
+    const struct kclient_broker *b = kclient_find_broker(c, call->node);
+    if (call->err == ERR_RESET && b && !b->conn)
+        return kclient_try_tls(b->host, b->port, &c->opts);
+    return call->err == ERR_LOGIN ? KCLIENT_REJECTED : KCLIENT_NOT_REJECTED;
 }

@@ -25,7 +25,9 @@
 #include "core/protocol/repeats.h"
 #include "net/tls/context.h"
 #include "net/tls/stream.h"
+#include "net/tls/subject.h"
 #include "tools/client/kclient.h"
+#include "tools/client/rejection.h"
 
 #define CONNECT_MS_MAX 2000        // for one address while others are untried
 #define CANCEL_CHECK_MS 100        // between calls of is_cancelled
@@ -135,12 +137,34 @@ static int connect_any(struct kclient_conn *c, struct errmsg *err)
                        : strerror(status));
 }
 
+static bool has_met_expired(const struct kclient_conn *c)
+{
+    return c->tls && c->tls->session && SSL_get_verify_result(c->tls->session) == X509_V_ERR_CERT_HAS_EXPIRED;
+}
+
+static void name_expired(const SSL *session, struct errmsg *err)
+{
+    STACK_OF(X509) *chain = SSL_get0_verified_chain(session);
+    struct strbuf subject = {0};
+    int at = 0;
+    while (at + 1 < sk_X509_num(chain) &&
+           ASN1_TIME_cmp_time_t(X509_get0_notAfter(sk_X509_value(chain, at)), time(NULL)) == 1)
+        at++;
+    if (at < sk_X509_num(chain))
+        subject_format(X509_get_subject_name(sk_X509_value(chain, at)), &subject);
+    (void)err_set(err, ERR_RESET, "TLS failed: certificate has expired: %s\"%s\" in the server's key store",
+                  at > 0 ? "the authority " : "", strbuf_text(&subject));
+    strbuf_fini(&subject);
+}
+
 static int lost(struct kclient_conn *c, int code, struct errmsg *err)
 {
     uint8_t byte;
     if (c->tls) // an alert that says why may wait behind a failed write
         (void)tls_stream_read(c->tls, &(struct iovec){&byte, 1}, 1);
-    if (c->tls && c->tls->failure)
+    if (has_met_expired(c))
+        name_expired(c->tls->session, err);
+    else if (c->tls && c->tls->failure)
         (void)err_set(err, code, "TLS failed: %s; check the ssl.* settings", c->tls->failure);
     else if (code == ERR_TIMEOUT)
         (void)err_set(err, code, "no answer in time");
@@ -460,6 +484,34 @@ int kclient_dial_broker(struct kclient_conn **out, const char *host, uint16_t po
     }
     *out = c;
     return 0;
+}
+
+// A server of TLS 1.3 judges the client's certificate after the client's handshake has ended. So the client
+// closes its side, and reads until the server sends an alert or closes too.
+enum kclient_rejection kclient_try_tls(const char *host, uint16_t port, const struct kclient_options *opts)
+{
+    struct kclient_conn c = {.opts = *opts, .fd = -1, .port = port};
+    int64_t deadline = kclient_now_ms() + opts->timeout_ms;
+    snprintf(c.host, sizeof(c.host), "%s", host);
+    if (!opts->security || !opts->security->tls || connect_any(&c, NULL) != 0)
+        return KCLIENT_NOT_REJECTED;
+    c.tls = mem_alloc(sizeof *c.tls);
+    tls_stream_init(c.tls, tls_context_connect(opts->security->tls, host), c.fd);
+    int result;
+    while ((result = tls_stream_handshake(c.tls)) == -EAGAIN &&
+           wait_ready(opts, c.fd, tls_stream_has_output(c.tls) ? POLLOUT : POLLIN, deadline))
+        continue;
+    if (result == 0 && tls_stream_flush(c.tls) == 0)
+        (void)shutdown(c.fd, SHUT_WR);
+    uint8_t byte;
+    while (tls_stream_read(c.tls, &(struct iovec){&byte, 1}, 1) == -EAGAIN &&
+           wait_ready(opts, c.fd, POLLIN, deadline))
+        continue;
+    enum kclient_rejection found = has_met_expired(&c) ? KCLIENT_EXPIRED
+                                   : c.tls->failure    ? KCLIENT_REJECTED
+                                                       : KCLIENT_NOT_REJECTED;
+    drop(&c);
+    return found;
 }
 
 void kclient_hangup(struct kclient_conn *c)

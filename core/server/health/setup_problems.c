@@ -23,10 +23,11 @@ void problems_of_setup(struct problems *list, struct tls_provider *tls, struct s
         if (s.refused)
             problems_add(list, PROBLEM_KEY_STORE_REFUSED, OF_NODE(self), "listener %s", s.listener);
         enum problem own = problem_of_date(s.expires, now), above = problem_of_date(s.authority.expires, now);
+        struct problem_subject subject = {.node = self, .between_nodes = s.parts_nodes};
         if (own != PROBLEMS)
-            problems_add(list, own, OF_NODE(self), "listener %s", s.listener);
+            problems_add(list, own, subject, "listener %s", s.listener);
         if (above != PROBLEMS)
-            problems_add(list, above, OF_NODE(self), "the authority \"%s\" in %s of listener %s",
+            problems_add(list, above, subject, "the authority \"%s\" in %s of listener %s",
                          s.authority.subject, s.authority.store, s.listener);
     }
 }

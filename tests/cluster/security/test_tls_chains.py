@@ -2,6 +2,7 @@
 """The authorities that a node's certificates depend on, and the starts that the clock would fail."""
 import json
 import re
+import signal
 import time
 import types
 
@@ -41,8 +42,12 @@ def authorities(node, problem):
     return {listener.lower(): (name, store) for name, store, listener in re.findall(r'authority "(.*?)" in the (.*?) of listener ([\w:-]+)', said)}
 
 
-def blockers(through, node):
-    done = kraft.admin(through.address, 'brokers', 'can-restart', str(node.id), '--output', 'json', check=False)
+def problems(through, *options):
+    return json.loads(kraft.admin(through.address, 'health', '--output', 'json', *options, check=False).stdout)['problems']
+
+
+def blockers(through, node, *options):
+    done = kraft.admin(through.address, 'brokers', 'can-restart', str(node.id), *options, '--output', 'json', check=False)
     assert done.stdout, done.stderr
     return {reason['risk']: reason['message'] for reason in json.loads(done.stdout)['reasons'] if reason['blocking']}
 
@@ -173,6 +178,54 @@ def test_a_restart_is_refused_until_the_voters_have_new_certificates(cluster, pk
     install(f'{broker.data}.pem', pki.node.pem)
     clock.set(2)
     kraft.wait_for('a refusal', lambda: list(blockers(broker, broker)) == ['certificate_expired'], step=0.2)
+    others = [node for node in voters if node is not broker]
+    for node in others:  # a running node refuses another subject, although it would start with it
+        install(f'{node.data}.pem', pki.root.issue('renamed').pem)
+
+    def would_start(node):
+        return node.id not in [found.get('node') for found in problems(broker) if found['problem'] == 'next_start_fails']
+
+    kraft.wait_for('stores that only a start loads', lambda: all(map(would_start, others)), step=0.2)
+    assert list(blockers(broker, broker)) == ['certificate_expired']
     for node in voters:
         install(f'{node.data}.pem', pki.node.pem)
     kraft.wait_for('its end', lambda: blockers(broker, broker) == {}, step=0.2)
+
+
+def test_a_running_node_that_cannot_be_asked_is_not_restarted(cluster, pki, tmp_path):
+    _, (first, second) = quorum.build(cluster, 1, 2)
+    for node in first, second:
+        node.tls = types.SimpleNamespace(address=f'{kraft.HOST}:{kraft.free_ports(1)[0]}')
+        listeners = f'PLAINTEXT://{node.address},SSL://{node.tls.address}'
+        node.extra = node.extra | {'listeners': listeners, 'advertised.listeners': listeners, 'ssl.client.auth': 'required',
+                                   'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL',
+                                   TRUST: install(f'{node.data}.trust', pki.root.cert), KEYS: install(f'{node.data}.pem', pki.node.pem)}
+        node.write_config()
+    keys, trust = f'{second.data}.pem', f'{second.data}.trust'
+    install(keys, pki.middle.issue('node', expired=True).pem)
+    for node in cluster.nodes:
+        node.start(wait=False)
+    options = '--command-config', tls_node.write_properties(tmp_path / 'admin', {'security.protocol': 'SSL', **pki.node.properties()})
+    first.wait_answer(60)
+    second.wait_answer(60)
+
+    def wait_refusal(risk, words):
+        kraft.wait_for(words, lambda: words in blockers(first.tls, second, *options).get(risk, ''), step=0.2)
+        assert [(found['problem'], found['node'], words in found['message']) for found in problems(first.tls, *options)] == [(risk, second.id, True)]
+
+    wait_refusal('certificate_expired', '"CN=node" in the server\'s key store')
+    assert list(blockers(first.tls, first, *options)) == ['certificate_expired']
+    assert blockers(first, first) == {}  # asked on another listener, it tells that the nodes do not use this one
+    install(keys, pki.node.pem)
+    kraft.wait_for('the renewal', lambda: blockers(first.tls, second, *options) == {}, step=0.2)
+    install(keys, pki.node.store(pki.middle.certify(-DAY)))
+    wait_refusal('certificate_expired', f'the authority "{subject(pki.middle)}"')
+    install(keys, pki.other.issue('node').pem)
+    wait_refusal('broker_unreachable', 'unable to get local issuer certificate')
+    assert blockers(first.tls, first, *options) == {}
+    install(keys, pki.node.pem)
+    install(trust, pki.other.cert)
+    wait_refusal('broker_unreachable', 'unknown ca')
+    second.signal(signal.SIGSTOP)
+    assert blockers(first.tls, second, *options, '--timeout', '2') == {}
+    second.signal(signal.SIGCONT)

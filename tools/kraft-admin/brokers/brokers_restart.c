@@ -8,6 +8,7 @@
 #include "core/controller/restart_risk.h"
 #include "core/health/problems_wire.h"
 #include "core/protocol/gen/describe_problems_request.h"
+#include "tools/client/rejection.h"
 #include "tools/kraft-admin/brokers/brokers.h"
 #include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/session/inventory.h"
@@ -232,50 +233,73 @@ static bool is_worse_after_restart(const struct problem_type *type)
     return false;
 }
 
-static bool has_problem(const struct problems *list, node_id node, enum problem problem)
+static bool is_running(const struct verdict *v, const struct quorum_health *q, node_id id)
 {
-    for (const struct finding *f = list->first; f; f = f->next)
-        if (f->subject.node == node && f->type == &problem_types[problem])
-            return true;
-    return false;
+    return !is_down(v, id) || broker_list_has(q->caught_up, id);
 }
 
-// A node whose own certificate was renewed starts, but it cannot connect to a voter whose certificate has
-// expired. An expired certificate that only clients see fails no start, which tells the two apart.
-static void check_voter_certificates(struct admin *a, struct verdict *v, const struct problems *found,
-                                     struct broker_list voters)
+// A node that rejects this client runs, and may have any problem. Its open connections hide an expired
+// certificate, with which it would not return. So it must tell its problems before it stops. Only a node
+// that gives no sign of life may stop unasked, because a restart is the cure for one that hangs.
+static void take_answer(struct admin *a, struct verdict *v, const struct kclient_node_call *call,
+                        struct problems *found)
 {
-    for (const struct finding *f = found->first; f; f = f->next)
-        if (f->type == &problem_types[PROBLEM_CERTIFICATE_EXPIRED] &&
-            broker_list_has(voters, f->subject.node) && !broker_list_has(v->nodes, f->subject.node) &&
-            has_problem(found, f->subject.node, PROBLEM_NEXT_START_FAILS))
+    const struct kp_describe_problems_response *r = call->response;
+    enum kclient_rejection rejection = kclient_rejection_of(a->client, call);
+    bool is_denied = r && r->error_code == KE_CLUSTER_AUTHORIZATION_FAILED;
+    if (r)
+        problems_take_response(found, r);
+    if (rejection == KCLIENT_EXPIRED) // it cannot tell whether the nodes see the same certificate
+        problems_add(found, PROBLEM_CERTIFICATE_EXPIRED,
+                     (struct problem_subject){.node = call->node, .between_nodes = true}, "%s",
+                     call->failure);
+    if ((rejection == KCLIENT_NOT_REJECTED && !is_denied) || !broker_list_has(v->nodes, call->node))
+        return;
+    enum problem problem =
+        rejection == KCLIENT_EXPIRED ? PROBLEM_CERTIFICATE_EXPIRED : PROBLEM_BROKER_UNREACHABLE;
+    (void)add_reason(v, problem_types[problem].code, true,
+                     arena_printf(&a->arena,
+                                  "node %d runs, but cannot be asked whether it would start again: %s",
+                                  call->node, r ? kafka_error_name(r->error_code) : call->failure));
+}
+
+// A node with a valid certificate starts, but it cannot connect again to one whose certificate has expired.
+// So no running node may stop until the others have loaded new ones. A node that is down has nothing to lose.
+static void check_other_certificates(struct admin *a, struct verdict *v, const struct problems *found,
+                                     const struct quorum_health *q)
+{
+    bool stops_any = false;
+    for (int32_t i = 0; i < v->nodes.count; i++)
+        stops_any |= is_running(v, q, v->nodes.ids[i]);
+    for (const struct finding *f = found->first; f && stops_any; f = f->next)
+        if (f->type == &problem_types[PROBLEM_CERTIFICATE_EXPIRED] && f->subject.between_nodes &&
+            is_running(v, q, f->subject.node) && !broker_list_has(v->nodes, f->subject.node))
             (void)add_reason(v, f->type->code, true,
-                             arena_printf(&a->arena, "a restarted node could not connect to voter %d: %s",
+                             arena_printf(&a->arena, "a restarted node could not connect to node %d: %s",
                                           f->subject.node, finding_message(f, &a->arena)));
 }
 
-// A node that is too old, or does not answer, has no such problem to tell.
+// A node that is too old has no such problem to tell.
 static void check_problems(struct admin *a, struct admin_patience patience, struct verdict *v,
-                           const struct inventory *inv, struct broker_list voters)
+                           const struct quorum_health *q)
 {
     struct problems found = {.arena = &a->arena};
     struct kp_describe_problems_response r;
     const struct kp_describe_problems_request own = {.cluster = false};
     struct kclient_calls calls = {.arena = &a->arena};
-    for (const struct inventory_broker *b = inv->brokers; b < inv->brokers + inv->brokers_count; b++)
-        if (!b->info.fenced &&
-            (broker_list_has(v->nodes, b->info.broker_id) || broker_list_has(voters, b->info.broker_id)))
-            (void)kclient_calls_add(&calls, b->info.broker_id, KP_API_DESCRIBE_PROBLEMS, &own);
+    for (int32_t i = 0; i < v->inv->brokers_count; i++)
+        if (!v->inv->brokers[i].info.fenced)
+            (void)kclient_calls_add(&calls, v->inv->brokers[i].info.broker_id, KP_API_DESCRIBE_PROBLEMS,
+                                    &own);
     for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call; call = call->next)
-        if (call->response)
-            problems_take_response(&found, call->response);
+        take_answer(a, v, call, &found);
     if (admin_call_within(a, patience, KP_API_DESCRIBE_PROBLEMS,
                           &(struct kp_describe_problems_request){.cluster = true}, &r) == 0)
         problems_take_response(&found, &r);
     for (const struct finding *f = found.first; f; f = f->next)
         if (broker_list_has(v->nodes, f->subject.node) && is_worse_after_restart(f->type))
             (void)add_reason(v, f->type->code, true, finding_message(f, &a->arena));
-    check_voter_certificates(a, v, &found, voters);
+    check_other_certificates(a, v, &found, q);
 }
 
 struct admin_result brokers_restart_verdict(struct admin *a, struct admin_patience patience,
@@ -304,7 +328,7 @@ struct admin_result brokers_restart_verdict(struct admin *a, struct admin_patien
     v.reasons = json_array();
     json_t *voters = check_quorum(a, &v, &quorum);
     check_links(a, patience, &v, &quorum);
-    check_problems(a, patience, &v, &inv, quorum.caught_up);
+    check_problems(a, patience, &v, &quorum);
     for (enum restart_risk risk = 0; risk < RISK_NONE; risk++)
         check_partitions(a, &v, &inv, risk);
     hmap_fini(&v.stops);

@@ -21,6 +21,7 @@
 #include "core/protocol/gen/reach_report.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/recovery/founding.h"
+#include "tools/client/rejection.h"
 #include "tools/kraft-admin/cluster/health_print.h"
 #include "tools/kraft-admin/groups/groups_health.h"
 #include "tools/kraft-admin/session/no_quorum.h"
@@ -43,6 +44,7 @@ struct health {
     bool may_describe;     // the user may describe the cluster
     broker_id relay;       // has answered DescribeProblems in this check; -1: none has
     bool has_kraft;        // a broker of any release of Kraft has answered in this check
+    bool has_missed;       // a broker could not be asked in this check
     json_t *moving;        // table of the partitions that are being moved, with their "adding" replicas
     struct problems found; // by the last check
     struct missing_replicas missing; // of the under-replicated partitions in the broker's metadata
@@ -262,14 +264,19 @@ static int take_problems(struct health *h, const struct kclient_node_call *call,
     return 0;
 }
 
-// Returns whether the broker answers.
-static bool check_broker(struct health *h, const struct kclient_node_call *call)
+// Returns whether the broker answers. One that rejects this client is no sign of a lost rack.
+static bool check_broker(struct health *h, const struct kclient_node_call *call, struct racked_broker *b)
 {
     int16_t error = KE_NONE;
+    enum kclient_rejection rejection = kclient_rejection_of(h->a->client, call);
     int rc = take_problems(h, call, &error);
-    if (rc != 0 || error != KE_NONE)
-        problems_add(&h->found, PROBLEM_BROKER_UNREACHABLE, OF_NODE(call->node), "%s",
-                     rc ? h->a->err.text : kafka_error_name(error));
+    if (rc != 0 || error != KE_NONE) {
+        problems_add(&h->found,
+                     rejection == KCLIENT_EXPIRED ? PROBLEM_CERTIFICATE_EXPIRED : PROBLEM_BROKER_UNREACHABLE,
+                     OF_NODE(call->node), "%s", rc ? h->a->err.text : kafka_error_name(error));
+        h->has_missed = true;
+    }
+    b->state = rc == 0 || rejection != KCLIENT_NOT_REJECTED ? RACK_STATE_UP : RACK_STATE_UNREACHABLE;
     return rc == 0;
 }
 
@@ -290,12 +297,8 @@ static struct racked_broker *check_brokers(struct health *h,
         else
             kclient_calls_add(&calls, all[i].id, KP_API_DESCRIBE_PROBLEMS, &q)->data = &all[i];
     }
-    for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call;
-         call = call->next) {
-        struct racked_broker *b = call->data;
-        b->state = check_broker(h, call) ? RACK_STATE_UP : RACK_STATE_UNREACHABLE;
-        up += b->state == RACK_STATE_UP;
-    }
+    for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call; call = call->next)
+        up += check_broker(h, call, call->data);
     set_number(h, "brokers", cluster->brokers_count);
     set_number(h, "brokers_up", up);
     if (up < h->expected)
@@ -414,7 +417,7 @@ static void check_mirrors(struct health *h)
 // Each request to a node that does not answer would take another timeout, and the check has failed already.
 static void check_groups(struct health *h)
 {
-    if (count_found(h, PROBLEM_BROKER_UNREACHABLE) + count_found(h, PROBLEM_NO_CONTROLLER) > 0)
+    if (h->has_missed || count_found(h, PROBLEM_NO_CONTROLLER) > 0)
         return;
     int rc = groups_check_health(h->a, &h->found);
     bool has_failed = h->found.first && h->found.first->type->severity != SEVERITY_WARNING;
@@ -479,6 +482,7 @@ static struct admin_result survey(struct health *h)
     h->report = NULL;
     h->is_in_doubt = false;
     h->has_kraft = false;
+    h->has_missed = false;
     h->relay = -1;
     h->missing = (struct missing_replicas){0};
     struct admin_result result = admin_connect(a, ADMIN_OPTIONAL);
