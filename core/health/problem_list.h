@@ -209,7 +209,8 @@ PROBLEM(BROKER_DOWN, "broker_down", FAILING, "brokers",
 PROBLEM(BROKER_UNREACHABLE, "broker_unreachable", FAILING, "brokers",
     "broker {node} does not answer", "{count} brokers do not answer",
     "check that the broker's process runs, and that this machine can reach the address that 'kraft-admin "
-    "cluster' shows")
+    "cluster' shows. If TLS or the login has failed, the broker runs: compare its stores and users with this "
+    "client's settings")
 PROBLEM(TOO_FEW_BROKERS, "too_few_brokers", FAILING, "brokers",
     "{detail}", "fewer brokers are up than --brokers asks for",
     "start the missing brokers. 'kraft-admin brokers list' shows the brokers that have registered")
