@@ -37,9 +37,10 @@ def test_running_nodes_load_a_renewed_authority(cluster, tmp_path, days):
     hosts = [f'host{node.id}' for node in nodes]
     for node, host in zip(nodes, hosts, strict=True):
         (tmp_path / host).mkdir()
+        own = authority.issue(f'/OU=kraft-nodes/CN={host}', names=f'DNS:{host},{certificates.LOCAL}')
         node.extra = node.extra | {
             'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:SSL', 'ssl.client.auth': 'required',
-            'ssl.keystore.location': install(tmp_path / host / 'node.pem', authority.issue(f'/OU=kraft-nodes/CN={host}', names=f'DNS:{host},{certificates.LOCAL}').pem),
+            'ssl.keystore.location': install(tmp_path / host / 'node.pem', own.pem),
             'ssl.truststore.location': install(tmp_path / host / 'ca.crt', old, added.cert)}
         node.write_config()
         node.start(wait=False)
