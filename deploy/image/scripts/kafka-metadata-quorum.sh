@@ -20,7 +20,7 @@ elif has replication; then
 else
     has output || query '"ClusterId:              \(.cluster_id)"' cluster ${option[bootstrap-controller]+--controllers}
     show 'def nodes(f): [.replicas[] | select(f) | "{\"id\": \(.node), \"directoryId\": \"\(.directory_id)\""
-            + (if .role == "observer" or .address == null then "}" else ", \"endpoints\": [\"\(.address)\"]}" end)] | "[\(join(", "))]";
+            + (if .role == "observer" or .address == null then "}" else ", \"endpoints\": [\(.address | split(",") | map(tojson) | join(", "))]}" end)] | "[\(join(", "))]";
         "LeaderId:               \(.leader)", "LeaderEpoch:            \(.epoch)", "HighWatermark:          \(.high_watermark)",
         "MaxFollowerLag:         \([.replicas[] | select(.role != "observer") | .lag] | max)",
         "MaxFollowerLagTimeMs:   \([.replicas[] | select(.role != "observer")] | if all(.lag == 0) then 0

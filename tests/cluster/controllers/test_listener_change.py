@@ -6,6 +6,7 @@ import json
 import pytest
 
 import certificates
+import image
 import kraft
 import quorum
 import releases
@@ -109,6 +110,14 @@ def test_the_quorum_moves_to_a_secured_listener_and_back(cluster, protocol, stat
     for node in cluster.nodes:
         assert not logged(node, MISFIT)
         assert not logged(node, 'TLS connection failed')
+
+
+def test_kafkas_script_lists_each_listener_as_an_endpoint(cluster):
+    changing = Changing(cluster, names=ADDED, controllers=1)
+    changing.wait_published(changing.controllers[0], ADDED)
+    status = image.script(cluster.root, 'kafka-metadata-quorum.sh', '--bootstrap-server', changing.brokers[0].address, 'describe', '--status')
+    voter, = json.loads(status.split('CurrentVoters:')[1].splitlines()[0])
+    assert voter['endpoints'] == [f'{name}://{changing.address(changing.controllers[0], name)}' for name in ADDED]
 
 
 @pytest.mark.slow
