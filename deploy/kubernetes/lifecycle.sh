@@ -55,7 +55,7 @@ list_controllers() {
 # and all its nodes send that. A pod that simply used SCRAM would be cut off from them. So each pod is in one of these states:
 #
 #   plain   sends PLAIN, and accepts both. Its next start is in `both` once every controller accepts SCRAM.
-#   both    sends SCRAM, and accepts both. Its next start is in `scram` once no node sends PLAIN.
+#   both    sends SCRAM, and accepts both. Its next start is in `scram` once no node sends PLAIN, or in `plain` if a node refuses SCRAM.
 #   scram   has the file as the chart wrote it. A new cluster begins here.
 #
 # An empty file on the volume names the state of the next start. A volume with data and without that file is from the older chart.
@@ -98,7 +98,12 @@ with_scram() {
     BROKERS=$1 admin --timeout 5 "${@:2}"
 }
 
-refuses_scram() { [[ $(with_scram "$1" quorum describe 2>&1) == *SASL_AUTHENTICATION_FAILED* ]]; }
+# refuses_scram ADDRESS...: one of them answers, and does not take the nodes' password.
+refuses_scram() {
+    local address
+    for address; do [[ $(with_scram "$address" quorum describe 2>&1) != *SASL_AUTHENTICATION_FAILED* ]] || return 0; done
+    return 1
+}
 
 # A follower's refusal comes after the login.
 accept_scram() {
@@ -119,21 +124,22 @@ none_sends_plain() {
 }
 
 # Prints the state of this start, or nothing if it is too early to tell. What the others do counts more than the volume, which may be
-# new, or may have been through a rollback.
+# new, or may have been through a rollback. An address may be stale, and a node that is down is no reason to send the password in clear.
 find_state() {
-    local offers stored
-    offers=$(mechanisms_of "${others[@]}") stored=$(stored_state)
+    local offers stored asked=("${others[@]}")
+    offers=$(mechanisms_of "${asked[@]}") stored=$(stored_state)
+    [ -n "$offers" ] || asked=("$BROKERS")
     [ -n "$offers$stored" ] || has_data || offers=$(mechanisms_of "$BROKERS")
-    if [ -n "$offers" ] && grep -qv SCRAM <<<"$offers"; then
-        echo plain
-    elif [ -n "$offers" ] && grep -qv PLAIN <<<"$offers"; then
+    if [ -n "$offers" ] && grep -qv PLAIN <<<"$offers"; then
         echo scram
-    elif [ -n "$stored" ]; then
-        echo "$stored"
-    elif has_data; then
+    elif [ -n "$offers" ] && grep -qv SCRAM <<<"$offers"; then
         echo plain
-    elif [ -n "$offers" ]; then
-        if accept_scram "${others[@]}" "$BROKERS"; then echo both; else echo plain; fi
+    elif [ "$stored" = scram ]; then
+        echo scram
+    elif [ -z "$stored" ] && has_data; then
+        echo plain
+    elif [ -n "$offers$stored" ]; then
+        if refuses_scram "${asked[@]}"; then echo plain; else echo both; fi
     elif [ "$KAFKA_PROCESS_ROLES" = controller ] || is_held; then
         echo scram
     fi

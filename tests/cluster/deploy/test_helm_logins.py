@@ -1,12 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """The chart with logins and without TLS: its nodes use SCRAM, and those of the last release's chart get there without a stop."""
 import json
+import re
 import shutil
+import socket
+import struct
 import subprocess
 from pathlib import Path
 
 import pytest
 
+import image
 import kraft
 import pods
 import sasl
@@ -49,6 +53,50 @@ def lose_volume(release, rendering, node):
     release.settle()
 
 
+def voters(release):
+    return [row for row in json.loads(release.admin(release.brokers[0], 'quorum', 'describe', '-o', 'json').stdout)['replicas'] if row['role'] != 'observer']
+
+
+def hold(release, rendering, *nodes):
+    """Starts these stopped pods without their nodes."""
+    for node in nodes:
+        hold_of(release, node).parent.mkdir(exist_ok=True)
+        hold_of(release, node).touch()
+        Path(node.log_path).write_text('')
+    release.start(rendering, *nodes)
+    kraft.wait_for('the hold', lambda: all('this pod is held' in node.log_tail() for node in nodes), 60, 0.2)
+
+
+def hold_of(release, node):
+    return Path(release.cluster.root, f'hold/kraft-{node.roles}-{node.id % 100}')
+
+
+def kraft_format(node, verb, *options):
+    """In a held controller."""
+    subprocess.run([kraft.tool('kraft-format'), verb, '--config', f'{node.data}.config/node', *options], check=True, env={
+        'KAFKA_PROCESS_ROLES': 'controller', 'KAFKA_LISTENERS': f'CONTROLLER://{kraft.HOST}:{node.controller_port}'})
+
+
+def release_with_plain(release, *nodes):
+    """By the command of the manual."""
+    command = re.search(r"`kubectl exec POD -- sh -c '(.*?)'`", Path(kraft.TOP, 'docs/reference/helm-reference.md').read_text())[1]
+    for node in nodes:
+        subprocess.run(['sh', '-c', command.replace('/var/lib/kafka/data', node.data)], check=True)
+    for node in nodes:
+        hold_of(release, node).unlink()
+
+
+def start_in_both(release, rendering):
+    """As after the second step from the older chart."""
+    release.start(rendering)
+    release.settle()
+    release.stop()
+    for node in release.cluster.nodes:
+        Path(node.data, '.logins-scram').rename(Path(node.data, '.logins-both'))
+    release.start(rendering)
+    release.settle()
+
+
 def test_a_new_cluster_neither_sends_nor_accepts_plain_and_can_change_its_password(cluster):
     new = pods.Rendering(values(3, 1))
     with pods.Pods(cluster, PASSWORD, 3, 1) as release:
@@ -58,42 +106,133 @@ def test_a_new_cluster_neither_sends_nor_accepts_plain_and_can_change_its_passwo
         assert states(release) == [(SCRAM, False)] * 4
         assert release.job(new, 'kraft-before-upgrade').returncode == 0
 
-        release.secret = 'another-password'
+        release.secret, absent = 'another-password', release.controllers[2]
+        release.stop(absent)
+        kraft.wait_for("the manual's warning", lambda: release.admin(release.brokers[0], 'health', check=False).returncode == 1, 60, 0.5)
         release.admin(release.brokers[0], 'users', 'set', '--user', 'kraft-node', '--force', input=release.secret)
-        release.stop()
+        release.stop(*release.brokers, *release.controllers[:2])
         release.start(new)
-        release.settle()
+        kraft.wait_for('a leader', lambda: release.admin(release.brokers[0], 'topics', 'create', 'orders', check=False).returncode == 0, 60, 0.5)
+        assert image.health(f'{absent.data}.config/node').returncode != 0
+        lose_volume(release, new, absent)
         assert states(release) == [(SCRAM, False)] * 4
 
 
-def test_the_manual_recovers_a_lost_quorum_of_nodes_that_use_scram(cluster):
-    new, hold = pods.Rendering(values(3, 1)), Path(cluster.root, 'hold')
-
-    def run(node, verb, *options):
-        subprocess.run([kraft.tool('kraft-format'), verb, '--config', f'{node.data}.config/node', *options], check=True, env={
-            'KAFKA_PROCESS_ROLES': 'controller', 'KAFKA_LISTENERS': f'CONTROLLER://{kraft.HOST}:{node.controller_port}'})
-
+@pytest.mark.parametrize('has_plain_users', [False, True])
+def test_the_manual_recovers_a_lost_quorum_of_nodes_that_use_scram(cluster, has_plain_users):
+    plain_users = {'config': {'listener.name.sasl_plaintext.plain.sasl.jaas.config':
+                              'org.apache.kafka.common.security.plain.PlainLoginModule required user_shop="of-the-shop";'}}
+    new = pods.Rendering(values(3, 1) | (plain_users if has_plain_users else {}))
     with pods.Pods(cluster, PASSWORD, 3, 1) as release:
         release.start(new)
         release.settle()
-        hold.mkdir()
         for node in release.controllers:
             node.kill()
             shutil.rmtree(node.data)
-            (hold / f'kraft-controller-{node.id}').touch()
-        release.start(new, *release.controllers)
-        kraft.wait_for('the hold', lambda: all('this pod is held' in node.log_tail() for node in release.controllers), 60, 0.2)
+        hold(release, new, *release.controllers)
         first, *others = release.controllers
-        run(first, 'recover', '--bootstrap-server', release.brokers[0].address, '--without', '1,2')
-        (hold / 'kraft-controller-0').unlink()
+        kraft_format(first, 'recover', '--bootstrap-server', release.brokers[0].address, '--without', '1,2')
+        hold_of(release, first).unlink()
         kraft.wait_for('a leader', lambda: release.admin(first, 'quorum', 'describe', check=False).returncode == 0, 60, 0.5)
         for node in others:
-            run(node, 'rejoin')
-        shutil.rmtree(hold)
+            kraft_format(node, 'rejoin')
+        for node in others:
+            hold_of(release, node).unlink()
         release.settle()
-        kraft.wait_for('three voters', lambda: [row['role'] for row in json.loads(release.admin(
-            release.brokers[0], 'quorum', 'describe', '-o', 'json').stdout)['replicas']].count('voter') == 2, 60, 0.5)
+        kraft.wait_for('three voters', lambda: len(voters(release)) == 3, 60, 0.5)
+        assert states(release) == [(SCRAM, has_plain_users)] * 4
+
+
+def test_a_new_broker_uses_scram_while_a_controller_is_down(cluster):
+    new = pods.Rendering(values(3, 2))
+    with pods.Pods(cluster, PASSWORD, 3, 2) as release:
+        start_in_both(release, new)
+        broker = release.brokers[1]
+        release.stop(broker, release.controllers[0])
+        shutil.rmtree(broker.data)
+        release.start(new, broker)
+        kraft.wait_for('the broker', lambda: image.health(f'{broker.data}.config/node').returncode == 0, 180, 0.5)
+        assert sent(release, broker) == {SCRAM}
+
+
+def test_a_stranger_at_the_address_of_a_controller_gets_no_password(cluster):
+    new = pods.Rendering(values(3, 1))
+    with pods.Pods(cluster, PASSWORD, 3, 1) as release:
+        release.start(new)
+        release.settle()
+        gone, broker = release.controllers[0], release.brokers[0]
+        release.stop(broker, gone)
+        with socket.create_server((kraft.HOST, gone.controller_port)) as stranger:
+            stranger.settimeout(60)
+            release.start(new, broker)
+            while True:
+                with stranger.accept()[0] as caller:
+                    if caller.recv(512).endswith(b'\xff\xff\0\x0d' + SCRAM.encode()):  # the script's handshake has no client id
+                        caller.sendall(struct.pack('>iihih5s', 17, 0, 33, 1, 5, b'PLAIN'))
+                        break
+        release.start(new, gone)
+        release.settle()
         assert states(release) == [(SCRAM, False)] * 4
+
+
+def test_a_credential_that_is_changed_before_the_second_step_is_set_again(cluster):
+    new = pods.Rendering(values(1, 1))
+    with pods.Pods(cluster, PASSWORD, 1, 1) as release:
+        release.start(new)
+        release.settle()
+        release.stop()
+        hold(release, new, *cluster.nodes)
+        release_with_plain(release, *cluster.nodes)
+        release.settle()
+        await_next_state(release, 'both')
+        release.admin(release.brokers[0], 'users', 'set', '--user', 'kraft-node', '--force', input='not-that-of-the-secret')
+        release.roll(new, release.controllers)
+        assert sent(release, release.controllers[0]) == {'PLAIN'}
+        release.roll(new, release.brokers)
+        await_next_state(release, 'both')
+        release.roll(new)
+        assert states(release) == [(SCRAM, True)] * 2
+
+
+def test_the_manual_lets_nodes_back_in_whose_password_is_lost(cluster):
+    new = pods.Rendering(values(3, 1))
+    with pods.Pods(cluster, 'the-lost-password', 3, 1) as release:
+        release.start(new)
+        release.settle()
+        release.stop()
+        release.secret = PASSWORD
+        hold(release, new, *cluster.nodes)
+        release_with_plain(release, *cluster.nodes)
+        release.settle()
+        await_next_state(release, 'both')
+        release.roll(new)
+        assert states(release) == [(SCRAM, True)] * 4
+
+
+def test_the_manual_restores_a_backup_of_0_7_with_another_password(cluster, tmp_path):
+    old, new = pods.rendering_of(BY_NAME['0.7.0'], values(3, 1), tmp_path), pods.Rendering(values(3, 1))
+    with pods.Pods(cluster, 'the-lost-password', 3, 1) as release:
+        (first, *others), broker = release.controllers, release.brokers[0]
+        release.start(old)
+        release.settle()
+        release.admin(broker, 'users', 'set', '--user', 'shop', input='of-the-shop')
+        release.admin(broker, 'quorum', 'backup', '--file', f'{tmp_path}/backup')
+        release.stop()
+        for node in cluster.nodes:
+            shutil.rmtree(node.data)
+        release.secret = PASSWORD
+        hold(release, new, *cluster.nodes)
+        kraft_format(first, 'restore', '--backup', f'{tmp_path}/backup', '--without', '1,2,100')
+        release_with_plain(release, first, broker)
+        kraft.wait_for('the credential', lambda: 'kraft-node' in broker.log_tail(1000), 180, 0.5)
+        for node in others:
+            kraft_format(node, 'rejoin')
+        release_with_plain(release, *others)
+        release.admin(broker, 'cleanup', 'resume')
+        release.settle()
+        await_next_state(release, 'both')
+        release.roll(new)
+        assert states(release) == [(SCRAM, True)] * 4 and len(voters(release)) == 3 and 'shop' in release.admin(broker, 'users', 'list').stdout
 
 
 def test_the_chart_of_0_7_rolls_to_scram(cluster, tmp_path):
