@@ -408,8 +408,9 @@ def settings_of(values):
     return dict(line.split('=', 1) for line in text.splitlines() if line)
 
 
-def test_turning_acls_off_is_a_choice_that_the_cluster_admits():
-    assert settings_of({'sasl': {'secretName': 'logins', 'acls': False}})['authorizer.class.name'] == ''
+@pytest.mark.parametrize('values', [{'sasl': {'secretName': 'logins', 'acls': False}}, {'config': {'authorizer.class.name': ''}}])
+def test_turning_acls_off_is_a_choice_that_the_cluster_admits(values):
+    assert settings_of(values)['authorizer.class.name'] == ''
 
 
 @pytest.mark.parametrize(('config', 'networks'), [({}, '0.0.0.0/0,::/0'), ({'kraft.open.listener.networks': ''}, '')])
