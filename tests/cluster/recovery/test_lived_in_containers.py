@@ -58,7 +58,7 @@ class Pod(Container):
         super().__init__(site, node)
         name = f'kraft-controller-{node.id}'
         self.hold = holds / name
-        self.env |= {'HOSTNAME': name, 'NODE_ID_OFFSET': '0', 'BROKERS': site[11].address}
+        self.env |= {'HOSTNAME': name, 'NODE_ID_OFFSET': '0', 'KAFKA_PROCESS_ROLES': 'controller', 'BROKERS': site[11].address}
         mounts = {'/etc/kafka/docker/run': RUN, '/mnt/shared/config/server.properties': node.config, '/etc/kraft-hold': holds,
                   '/etc/kraft-zone': holds / 'zone', '/var/lib/kafka/data': node.data}
         script = Path(kraft.TOP, 'deploy/kubernetes/lifecycle.sh').read_text()
