@@ -224,7 +224,7 @@ def test_the_manual_restores_a_backup_of_0_7_with_another_password(cluster, tmp_
         hold(release, new, *cluster.nodes)
         kraft_format(first, 'restore', '--backup', f'{tmp_path}/backup', '--without', '1,2,100')
         release_with_plain(release, first, broker)
-        kraft.wait_for('the credential', lambda: f'set the {SCRAM} credential of kraft-node' in broker.log_tail(1000), 180, 0.5)
+        kraft.wait_for('the credential', lambda: f'set the {SCRAM} credential of kraft-node' in first.log_tail(1000) + broker.log_tail(1000), 180, 0.5)
         for node in others:
             kraft_format(node, 'rejoin')
         release_with_plain(release, *others)
