@@ -188,6 +188,17 @@ static void one_of_another_size_takes_its_place(void **unused)
     cut_power_and_expect(0, 5);
 }
 
+// A log that still had entries would write its invalidation into the closed ring.
+static void a_log_is_truncated_after_it_is_gone(void **unused)
+{
+    append_synced(3);
+    drain();
+    assert_int_equal(log_journal_remove(s.dir, NULL), 0);
+    assert_int_equal(plog_truncate_to(t, 2, NULL), 0);
+    assert_int_equal(plog_flush_all(t, NULL), 0);
+    cut_power_and_expect(0, 2);
+}
+
 // The truncation writes no invalidation, so the journal must have ceased to hold the batches before.
 static void a_crash_during_its_replacement_is_no_damage_and_undoes_no_truncation(void **unused)
 {
@@ -284,6 +295,7 @@ TEST_GROUP("journal_life")
         cmocka_unit_test(a_full_disk_holds_up_neither_a_truncation_nor_the_durable_offset),
         cmocka_unit_test(it_continues_a_log_whose_flush_had_no_room),
         TEST(one_of_another_size_takes_its_place),
+        TEST(a_log_is_truncated_after_it_is_gone),
         cmocka_unit_test(a_crash_during_its_replacement_is_no_damage_and_undoes_no_truncation),
         TEST(a_quick_disk_syncs_a_larger_write_in_its_own_log),
         TEST(its_creation_writes_only_the_header),
