@@ -367,7 +367,7 @@ BUGS = [
     # Failover
     Bug('controller-without-metadata-looks-cut-off', 'core/server/active/controller_liveness_check.c',
         ' && image && image_controller_next(image, NULL);', ' && (image || true);',
-        'tests/sim/runner/sim_run --plan tests/sim/corpus/controller-starts-without-metadata.plan'),
+        'tests/unit/core/server/test_server failover'),
     Bug('successor-refuses-an-early-write', 'core/server/api/data/produce_election.c', 'has_waited || !awaits_election(op)',
         'has_waited || !awaits_election(op) || true', 'tests/sim/runner/sim_run --plan tests/sim/corpus/write-reaches-the-successor-first.plan'),
 

@@ -20,7 +20,6 @@
 #include "tests/sim/cluster/format.h"
 #include "tests/unit/core/server/node_fixture.h"
 
-#define CLUSTER_ID "4L6g3nShT-eMCtK--X86sw"
 #define DIAL_MS 1000 // the client's patience with a dial
 
 // ---- formatting -----------------------------------------------------------------------------------------

@@ -12,6 +12,7 @@
 #include "core/server/server_priv.h"
 #include "tests/sim/world/world.h"
 
+#define CLUSTER_ID "4L6g3nShT-eMCtK--X86sw"
 #define NODES_MAX 8
 #define BROKER_PORT 9092
 #define CONTROLLER_PORT 9093

@@ -12,6 +12,8 @@
 #include "core/protocol/gen/create_topics_response.h"
 #include "core/protocol/gen/metadata_request.h"
 #include "core/protocol/gen/metadata_response.h"
+#include "core/protocol/gen/roll_call_request.h"
+#include "core/protocol/gen/roll_call_response.h"
 #include "raft/voter_set.h"
 #include "tests/unit/core/server/replicated_topics.h"
 #include "tests/unit/test_group.h"
@@ -69,6 +71,32 @@ static void a_broker_that_dies_with_the_active_controller_is_fenced_by_the_next(
     node_crash(nodes_active(&n), false);
     node_crash(nodes_get(&n, 11), false);
     assert_true(world_run_until(n.world, 600, is_fenced, nodes_get(&n, 11)));
+    nodes_free(&n);
+}
+
+// Asks as controller 2.
+static bool reports_its_reach(struct sim_node *s)
+{
+    struct kp_roll_call_request in = {
+        .cluster_id = SLICE_LIT(CLUSTER_ID), .controller_id = s->id, .node_id = 2, .leader_epoch = -1};
+    const struct kp_roll_call_response *out = nodes_ask(s->all, s, KP_API_ROLL_CALL, 0, &in, LONG_MS);
+    assert_non_null(out);
+    assert_int_equal(out->error_code, KE_NONE);
+    return out->reach.len > 0;
+}
+
+// A report is a sign of life. This node knows no controller to call yet, so it would look cut off from all.
+static void a_controller_reports_nothing_until_its_metadata_names_controllers(void **state)
+{
+    struct nodes n;
+    nodes_init(&n, 1, 3, 0, false, NULL);
+    node_start(nodes_get(&n, 1));
+    world_run(n.world, 1000);
+    assert_false(reports_its_reach(nodes_get(&n, 1)));
+    node_start(nodes_get(&n, 3));
+    assert_true(nodes_wait_active(&n, LONG_MS));
+    world_run(n.world, 1000);
+    assert_true(reports_its_reach(nodes_get(&n, 1)));
     nodes_free(&n);
 }
 
@@ -414,6 +442,7 @@ TEST_GROUP("failover")
         cmocka_unit_test(a_killed_node_is_fenced_at_once_whatever_its_role),
         cmocka_unit_test(standbys_learn_of_a_commit_without_waiting_for_a_raft_heartbeat),
         cmocka_unit_test(a_broker_that_dies_with_the_active_controller_is_fenced_by_the_next),
+        cmocka_unit_test(a_controller_reports_nothing_until_its_metadata_names_controllers),
         cmocka_unit_test(a_first_candidate_with_a_short_log_does_not_delay_the_election),
         cmocka_unit_test(a_split_vote_is_repeated_before_the_election_timeout),
         cmocka_unit_test(an_address_that_leads_elsewhere_never_gets_a_broker_fenced),
