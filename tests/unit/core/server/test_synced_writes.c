@@ -3,6 +3,7 @@
 // simulated.
 #include "core/config/resolve.h"
 #include "core/server/request/limits.h"
+#include "storage/dir/log_synced.h"
 #include "storage/journal/log_journal.h"
 #include "tests/unit/core/server/replicated_topics.h"
 #include "tests/unit/test_group.h"
@@ -158,6 +159,52 @@ static void many_logs_that_bypass_the_journal_share_one_sync(void **unused)
     assert_in_range(vfs_faulty_calls(disk, VFS_CALL_SYNC) - syncs, 0, partitions / 2);
 }
 
+static broker_id leader_of_t(void)
+{
+    const struct image *image = controller_node_image(nodes_get(&n, 1)->server->controller);
+    return topic_partition(image_topic_named(image, SLICE_LIT("t")), 0)->leader;
+}
+
+static bool follower_leads(void *unused)
+{
+    return leader_of_t() == follower->id;
+}
+
+static void crash_all(bool machines)
+{
+    for (unsigned i = 0; i < n.count; i++)
+        node_crash(&n.node[i], machines);
+}
+
+// A replica that is created at a start is not new, so it has no durability flag until its leader answers. The
+// partition is idle, and the power fails before a long poll would end.
+static void a_follower_that_was_created_at_a_start_is_eligible_after_a_power_cut(void **unused)
+{
+    nodes_init(&n, 1, 1, 2, false, NULL);
+    nodes_start_all(&n);
+    assert_true(nodes_wait_running(&n, LONG_MS));
+    struct sim_node *controller = nodes_get(&n, 1);
+    for (broker_id id = 11; id <= 12; id++)
+        world_cut(n.world, nodes_get(&n, id)->host, controller->host, true);
+    create_partitions_on(controller, "t", 1, broker_list_of((broker_id[]){11, 12}, 2), NULL, NULL);
+    assert_false(node_has_topic(nodes_get(&n, 11), "t") || node_has_topic(nodes_get(&n, 12), "t"));
+    crash_all(false);
+    world_heal(n.world);
+    nodes_start_all(&n);
+    assert_true(nodes_wait_running(&n, LONG_MS));
+    world_run(n.world, LOG_SYNCED_EVERY_MS + 100);
+    leader = nodes_get(&n, leader_of_t());
+    follower = nodes_get(&n, leader->id == 11 ? 12 : 11);
+    assert_int_equal(isr_count(leader, "t"), 2);
+
+    crash_all(true);
+    node_start(controller);
+    node_start(follower);
+    assert_true(nodes_wait_running(&n, LONG_MS));
+    assert_true(
+        world_run_until(n.world, 2 * LONG_MS, follower_leads, NULL)); // after the wait for the other log
+}
+
 #define TEST(f) cmocka_unit_test_teardown(f, end)
 
 TEST_GROUP("synced_writes")
@@ -169,6 +216,7 @@ TEST_GROUP("synced_writes")
         TEST(the_journal_gives_up_its_room_and_takes_it_again),
         TEST(a_broker_whose_topics_do_not_sync_makes_no_journal),
         TEST(many_logs_that_bypass_the_journal_share_one_sync),
+        TEST(a_follower_that_was_created_at_a_start_is_eligible_after_a_power_cut),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
