@@ -385,6 +385,7 @@ BUGS = [
         'tests/unit/core/replica/test_replica isr_removal'),
     Bug('leader-serves-a-move-first', 'core/server/partition/partition_read.c', 'if (wants_more &&', 'if (wants_more && false &&',
         'tests/unit/core/server/test_server catch_up'),
+    Bug('stuck-backlog-excuses-a-slow-broker', 'core/controller/demotion/backlogs.c', ' && lacked < b->most_bytes;', ';', DEMOTION),
     Bug('catch-up-is-blamed', 'core/controller/demotion/backlogs.c', 'b->loads_it = gains ?', 'b->loads_it = gains && false ?', DEMOTION),
     Bug('demoted-broker-gets-replicas', 'core/planner/openness.c', 'facts.demoted ? OPENNESS_DEMOTED : OPENNESS_OPEN', 'OPENNESS_OPEN', BESIDE_DEMOTED),
     Bug('stop-does-not-await-a-demoted-replica', 'core/controller/controller_heartbeat.c', 'outside > 0 &&', 'outside > 9 &&', BESIDE_DEMOTED),

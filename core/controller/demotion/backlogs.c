@@ -100,7 +100,12 @@ static void conclude(struct broker_backlog *b, const struct sum *s, int32_t brok
     b->grows = all->bytes > 0 && all->copy_rate < enough && b->seconds > GROWS_AFTER_S;
     int64_t lacked = all->bytes + all->moved_bytes;
     bool is_large = lacked >= CATCH_UP_BYTES_MIN;
-    b->loads_it = gains ? is_large || lacked >= all->copy_rate : is_large && b->seconds <= FIRST_COPY_S;
+    // A broker whose link is stuck seems to gain too, as it stalls the producers and the rates are means. Any
+    // remainder soon exceeds its falling rate, so a small backlog counts only once it has been seen to
+    // shrink.
+    b->most_bytes = lacked == 0 || lacked > b->most_bytes ? lacked : b->most_bytes;
+    bool takes_long = lacked >= all->copy_rate && lacked < b->most_bytes;
+    b->loads_it = gains ? is_large || takes_long : is_large && b->seconds <= FIRST_COPY_S;
 }
 
 static bool leads_any(const struct controller *c, broker_id id)

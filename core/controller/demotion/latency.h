@@ -25,6 +25,7 @@ struct latency_track {
 // What a broker lacks in the partitions whose ISR it is not in, by the reports of all leaders.
 struct broker_backlog {
     int64_t bytes;
+    int64_t most_bytes;  // that it has lacked, with those of moves, since it last lacked none
     int64_t copy_rate;   // bytes per second
     int64_t catch_up_ms; // at that rate; while it copies nothing, as long as the backlog has lasted
     int64_t stop_ms;     // the part of that for which writes would stop if another broker died

@@ -461,6 +461,21 @@ static void a_broker_is_not_blamed_while_its_own_catch_up_loads_it(void **state)
     }
 }
 
+static void a_small_backlog_excuses_a_broker_only_if_it_shrinks(void **state)
+{
+    for (int shrinks = 0; shrinks < 2; shrinks++) {
+        start(3);
+        machines[1] = (struct machine){.in_ms = SLOW_MS, .backlog = {.bytes = 100000, .copy_rate = 4000}};
+        int demotions = 0;
+        for (int second = 0; second < 10; second++) {
+            demotions += pass(1);
+            machines[1].backlog.bytes -= shrinks ? 4000 : 0;
+        }
+        assert_int_equal(demotions, !shrinks);
+        cluster_fini(&k);
+    }
+}
+
 static void the_backlog_tells_how_long_writes_would_stop(void **state)
 {
     start(3);
@@ -568,6 +583,7 @@ TEST_GROUP("demotion")
         cmocka_unit_test_teardown(a_broker_with_hiccups_does_not_shield_a_slow_one, stop),
         cmocka_unit_test_teardown(the_mode_leaders_takes_only_the_first_step, stop),
         cmocka_unit_test(a_broker_is_not_blamed_while_its_own_catch_up_loads_it),
+        cmocka_unit_test(a_small_backlog_excuses_a_broker_only_if_it_shrinks),
         cmocka_unit_test_teardown(the_backlog_tells_how_long_writes_would_stop, stop),
         cmocka_unit_test_teardown(the_mark_tells_whether_all_leaders_see_the_broker_caught_up, stop),
         cmocka_unit_test_teardown(a_backlog_that_is_not_copied_becomes_critical_with_its_age, stop),
