@@ -381,6 +381,8 @@ BUGS = [
         SLOW.format(14)),
     Bug('timed-out-fetch-grows', 'core/server/replication/fetcher.c', 'err == ERR_TIMEOUT && was_ready', 'false',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/fetch-too-large-for-its-link.plan'),
+    Bug('jammed-connection-keeps-a-backlog', 'core/server/replication/fetcher_partition.c', 'e->is_stale |= !e->at.in_isr;', '',
+        'tests/sim/runner/sim_run --plan tests/sim/corpus/backlog-grows-behind-a-jammed-connection.plan'),
     Bug('ended-demotion-awaits-the-backlog', 'core/replica/partition_state.c', 's->others[i].kept_up &= s->others[i].log_end >= mark;', '',
         'tests/unit/core/replica/test_replica isr_removal'),
     Bug('leader-serves-a-move-first', 'core/server/partition/partition_read.c', 'if (wants_more &&', 'if (wants_more && false &&',

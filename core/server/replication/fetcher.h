@@ -234,6 +234,7 @@ void followed__resume(struct followed *e);       // fetches from where the log e
 void followed__synced(struct followed *e);       // a flush while SYNCING has made more of the log durable
 void fetcher__end_syncing(struct fetcher *f);    // no pipeline is in flight
 void fetcher__mark_behind(struct fetcher *f);    // after a timeout
+void fetcher__mark_stale(struct fetcher *f);     // after a response of a jammed connection
 void followed__report_start(struct followed *e); // has the next fetch name its saved log start
 void followed__retry(struct followed *e, const char *reason);
 void fetcher__apply_throttle(struct fetcher *f);       // before each fetch
@@ -268,6 +269,7 @@ void fetcher__review_catch_up(struct fetcher *f, size_t record_bytes); // before
 void fetcher__review_appends(struct fetcher *f, size_t record_bytes, mono_us took); // and after them
 bool fetcher__is_overdue(const struct fetcher *f);                                  // its next response
 bool fetcher__response_is_stale(const struct fetcher *f); // the one that is being read
+bool fetcher__is_jammed(const struct fetcher *f);         // by the same response
 void followed__note_need(struct followed *e);             // ends a rest if it has a greater one
 
 // fetcher_session.c and fetcher_offsets.c: the two requests. The readers return 0 or ERR_MALFORMED.

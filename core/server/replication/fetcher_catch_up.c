@@ -27,6 +27,7 @@
 #define RESPONSE_US_MAX 200000 // beyond two round trips; a partition in greater need may wait for one
 #define RATE_LIFE_US 5000000   // longer than a rest
 #define NARROW_US 800000       // beyond that, for a response of the least size
+#define JAMMED_US 2000000      // beyond the fetch's wait and two round trips, for a response of any size
 
 #define APPEND_US_MAX 200000 // for which one response should hold the loop
 
@@ -321,6 +322,12 @@ bool fetcher__response_is_stale(const struct fetcher *f)
 {
     return f->response.record_bytes > BYTES_MIN >> HALVINGS_MAX &&
            f->response.took > f->response.wait_us + 2 * fetcher__round_trip_of_set(f) + RESPONSE_US_MAX;
+}
+
+bool fetcher__is_jammed(const struct fetcher *f)
+{
+    return f->kind != FETCHER_CATCH_UP &&
+           f->response.took > f->response.wait_us + 2 * fetcher__round_trip_of_set(f) + JAMMED_US;
 }
 
 bool fetcher__is_overdue(const struct fetcher *f)

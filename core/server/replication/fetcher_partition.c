@@ -234,6 +234,18 @@ void fetcher__mark_behind(struct fetcher *f)
     }
 }
 
+// While responses queue for seconds, a partition that none of them names can fall far behind unseen. One
+// response would then bring all of that, and hold up the others for as long as the link needs for it.
+void fetcher__mark_stale(struct fetcher *f)
+{
+    LIST_FOR_EACH(node, &f->in_state[FOLLOWED_FETCHING])
+    {
+        struct followed *e = LIST_ENTRY(node, struct followed, link);
+        e->is_stale |= !e->at.in_isr;
+    }
+    fetcher__find_misplaced(f);
+}
+
 // The response in flight stays valid: the leader would not repeat the high watermark that it carries.
 void followed__report_start(struct followed *e)
 {

@@ -296,7 +296,9 @@ int fetcher__read_fetch(struct fetcher *f, struct kp_reader *body)
     if (can_pipeline)
         pipeline_follower_answered(&f->pipeline, &pipeline, bytes, dropped, node_now(f->loop));
     f->pending.outdated |= pipeline_follower_must_report(&f->pipeline, &f->pending.plan);
-    if (kinds_changed)
+    if (fetcher__is_jammed(f))
+        fetcher__mark_stale(f);
+    else if (kinds_changed)
         fetcher__find_misplaced(f);
     return 0;
 }
