@@ -380,7 +380,7 @@ BUGS = [
     Bug('small-topics-wait-for-a-backlog', 'core/server/replication/fetcher_catch_up.c', 'bytes > 0 && rank_of(e) > first', 'bytes > 0 && rank_of(e) <= first',
         SLOW.format(14)),
     Bug('timed-out-fetch-grows', 'core/server/replication/fetcher.c', 'err == ERR_TIMEOUT && was_ready', 'false',
-        'tests/sim/runner/sim_run --plan tests/sim/corpus/fetch-too-large-for-its-link.plan'),
+        'tests/unit/core/server/test_server catch_up'),
     Bug('jammed-connection-keeps-a-backlog', 'core/server/replication/fetcher_partition.c', 'e->is_stale |= !e->at.in_isr;', '',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/backlog-grows-behind-a-jammed-connection.plan'),
     Bug('ended-demotion-awaits-the-backlog', 'core/replica/partition_state.c', 's->others[i].kept_up &= s->others[i].log_end >= mark;', '',
