@@ -110,6 +110,8 @@ class Clock:
     def __init__(self, path, nodes):
         if not nemeses.faketime():
             pytest.skip('libfaketime is not installed')
+        if kraft.SANITIZED:
+            pytest.skip("a sanitizer's library must be the first that is loaded")
         self.path = path
         self.set(0)
         for node in nodes:

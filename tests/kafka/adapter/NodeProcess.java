@@ -92,6 +92,7 @@ public final class NodeProcess {
         adapted.putIfAbsent("min.insync.replicas", "1");
         adapted.putIfAbsent("offsets.retention.minutes", "10080");
         adapted.putIfAbsent("group.share.delivery.count.limit", "5");
+        adapted.putIfAbsent(Cluster.AUTHORIZER_KEY, ""); // some tests give only the controller an authorizer
         adaptFile.accept(adapted);
         Properties file = new Properties();
         file.putAll(adapted);
