@@ -5,6 +5,7 @@
 #include "core/base/mem.h"
 #include "core/config/pools.h"
 #include "core/metadata/demotion.h"
+#include "core/metadata/min_isr.h"
 #include "core/server/broker/dir_probe.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/server_priv.h"
@@ -227,7 +228,22 @@ static void review_dir(struct watchdog *w, unsigned i, struct stall *worst)
                         level != STALL_NONE || stall_has_late_call(&w->limits, &w->ages[i]));
 }
 
-static uint32_t return_ticks(const struct watchdog *w)
+static bool has_stopped_writes(const struct watchdog *w, const struct image *image, unsigned dir)
+{
+    const struct server *s = w->server;
+    for (struct image_walk at = {0}; image_walk_next(image, IMAGE_SET_REPLICA, s->config->id, &at);) {
+        int32_t configured = min_isr_configured(image, at.topic, s->config->min_insync_replicas);
+        if (uuid_equal(partition_directory_of(at.partition, s->config->id), s->log_dir_ids[dir]) &&
+            (at.partition->leader < 0 ||
+             at.partition->isr_count < min_isr_effective_of(image, at.partition, configured)))
+            return true;
+    }
+    return false;
+}
+
+// A restart pauses the partitions that have no replica to spare, so it waits for them to get one. But that
+// may take minutes, and is the greater harm if a partition in the directory takes no writes meanwhile.
+static uint32_t return_ticks(const struct watchdog *w, unsigned dir)
 {
     const struct image *image = broker_image(&w->server->broker);
     broker_id self = w->server->config->id;
@@ -237,9 +253,10 @@ static uint32_t return_ticks(const struct watchdog *w)
         turn += b->id < self;
     for (struct image_walk at = {0}; !risky && image_walk_next(image, IMAGE_SET_ISR, self, &at);)
         risky = at.partition->isr_count < at.partition->replicas_count;
+    bool is_urgent = has_stopped_writes(w, image, dir);
     image_unref(image);
-    return (uint32_t)((RETURN_PARTS + (turn % RETURN_TURNS) + (risky ? RISKY_RETURN_PARTS : 0)) *
-                      w->limits.hung / PARTS_PER_TIMEOUT);
+    uint64_t parts = RETURN_PARTS + (turn % RETURN_TURNS) + (risky && !is_urgent ? RISKY_RETURN_PARTS : 0);
+    return (uint32_t)(parts * w->limits.hung / PARTS_PER_TIMEOUT / (is_urgent ? 2 : 1));
 }
 
 static void await_dir(struct watchdog *w, unsigned i)
@@ -249,7 +266,7 @@ static void await_dir(struct watchdog *w, unsigned i)
         d->ticks = 0;
     else
         d->ticks++;
-    if (d->ticks > 0 && !d->checking && d->ticks > return_ticks(w)) {
+    if (d->ticks > 0 && !d->checking && d->ticks > return_ticks(w, i)) {
         log_info(w->server->log, "watchdog", "an offline log directory works again", "dir=%s", w->paths[i]);
         atomic_store(&d->state, DIR_RETURNED);
         post_task(&w->tell_broker);
