@@ -40,10 +40,13 @@ static bool starts_inside(const struct follower_position *at, log_offset leader_
 }
 
 // A leader knows no epochs below its log start, so it cannot tell whether it ever had the records there. If
-// it did not, their producer's retry would be taken for a duplicate once this replica leads.
+// it did not, their producer's retry would be taken for a duplicate once this replica leads. But
+// one response may bring both the commit and the trim of records that the leader has compared before. To drop
+// those would keep them from the undo of the trim.
 static bool ends_in_unconfirmed_records(const struct follower_position *at, log_offset leader_start)
 {
-    bool confirmed = at->last_epoch >= at->epoch || (at->in_isr && at->high_watermark == at->log_end);
+    bool confirmed = at->last_epoch >= at->epoch || at->end_has_matched ||
+                     (at->in_isr && at->high_watermark == at->log_end);
     return leader_start == at->log_end && at->log_start < at->log_end && !confirmed;
 }
 

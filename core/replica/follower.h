@@ -24,15 +24,16 @@ enum follower_need {
 
 // What a follower sends in a fetch.
 struct follower_position {
-    leader_epoch epoch;          // the leader epoch it follows in
-    leader_epoch last_epoch;     // newest epoch of its log; -1 none
-    log_offset log_start;        // first offset of its log
-    log_offset log_end;          // the fetch offset
-    struct epoch_end durable;    // where its synced records end; set only while a sync is due
-    log_offset high_watermark;   // as far as it knows
-    bool in_isr;                 // as far as it knows
-    bool throttled;              // it is not in the ISR, and a throttle applies to it
-    uint8_t throttle;            // which of the broker's, if so
+    leader_epoch epoch;        // the leader epoch it follows in
+    leader_epoch last_epoch;   // newest epoch of its log; -1 none
+    log_offset log_start;      // first offset of its log
+    log_offset log_end;        // the fetch offset
+    struct epoch_end durable;  // where its synced records end; set only while a sync is due
+    log_offset high_watermark; // as far as it knows
+    bool in_isr;               // as far as it knows
+    bool end_has_matched; // this leader has accepted a fetch at the log end while it had records below that
+    bool throttled;       // it is not in the ISR, and a throttle applies to it
+    uint8_t throttle;     // which of the broker's, if so
     enum follower_need need;     // unless it is in the ISR
     int32_t record_bytes;        // the mean of its log for each offset; at least 1
     bool synced;                 // each append must be durable before a fetch reports it

@@ -70,6 +70,7 @@ static enum follow_result read_position(struct partition *p, struct follower_pos
     at->restart = partition_restart_locked(p);
     at->retention_ms = p->rules->log->cleanup_delete ? p->rules->log->retention_ms : -1;
     at->in_isr = partition_state_in_isr(&p->state, p->state.self);
+    at->end_has_matched = p->matched.epoch == at->epoch && p->matched.offset == p->state.log_end;
     at->is_from_backup = p->rules->is_from_backup;
     at->synced = p->rules->log->flush_messages == 1;
     enum throttle_kind throttle = THROTTLE_FOLLOWER;
@@ -127,6 +128,8 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
         partition_extend_tail_locked(p, &a->records, 1);
         partition_appended_locked(p, a->records.len);
         log_synced_follows(p->log);
+        if (s->leader != s->self && a->log_start >= 0 && a->log_start < plog_end_offset(p->log))
+            p->matched = (struct epoch_end){.epoch = s->epoch, .offset = plog_end_offset(p->log)};
     }
     if (err == ERR_NOSPACE) // a full disk refuses without a message
         (void)err_set(why, err, "%s", err_text(err));

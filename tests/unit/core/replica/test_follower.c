@@ -173,6 +173,9 @@ static void records_that_a_trimmed_leader_cannot_confirm_are_dropped(void **stat
     of_this_leader.last_epoch = at.epoch;
     assert_int_equal(follower_on_fetch(&committed, &response, NULL).step, FOLLOWER_APPEND);
     assert_int_equal(follower_on_fetch(&of_this_leader, &response, NULL).step, FOLLOWER_APPEND);
+    struct follower_position compared = at;
+    compared.end_has_matched = true;
+    assert_int_equal(follower_on_fetch(&compared, &response, NULL).step, FOLLOWER_APPEND);
     response.error = KE_CORRUPT_MESSAGE;
     assert_int_equal(follower_on_fetch(&at, &response, NULL).step, FOLLOWER_RETRY);
 }
