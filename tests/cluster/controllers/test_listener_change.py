@@ -181,6 +181,8 @@ def test_the_last_voter_with_the_listener_of_a_forgotten_broker_must_not_restart
 
     changing = Changing(cluster, names=ADDED)
     (broker,), last = changing.brokers, changing.controllers[2]
+    for node in changing.controllers:  # the guide's check before the second restart
+        changing.wait_published(node, ADDED)
     for node, names in [*((c, SWAPPED) for c in changing.controllers), *((c, NEW) for c in changing.controllers[:2])]:
         changing.restart(node, names)
         kraft.wait_for('caught-up voter', lambda: len(caught_up()) == 3, 60, 0.2)
