@@ -210,7 +210,9 @@ static void follow_internal(struct controller *c, struct slice topic, const char
             private_state_set(records, PRIVATE_DERIVED_CONFIGS, topic, SLICE_NULL);
         return;
     }
-    if (!image_broker_next(img, NULL)) // no file is known, which is not the same as no file stating the key
+    // With no broker registered, nobody reports a file. To read that as "no file states the key" would
+    // replace the operator's value with the default, so the value stands.
+    if (!image_broker_next(img, NULL))
         return;
     struct slice now = image_config_value(img, CONFIG_RESOURCE_TOPIC, topic, MIN_ISR);
     bool is_own = slice_is_null(copy) ? is_from_a_file(img, feature, now)

@@ -40,9 +40,9 @@ static bool starts_inside(const struct follower_position *at, log_offset leader_
 }
 
 // A leader knows no epochs below its log start, so it cannot tell whether it ever had the records there. If
-// it did not, their producer's retry would be taken for a duplicate once this replica leads. But
-// one response may bring both the commit and the trim of records that the leader has compared before. To drop
-// those would keep them from the undo of the trim.
+// it did not, their producer's retry would be taken for a duplicate once this replica leads.
+// Records that this leader has compared before are kept: one response may bring both their commit and their
+// trim, and an undo of the trim needs them.
 static bool ends_in_unconfirmed_records(const struct follower_position *at, log_offset leader_start)
 {
     bool confirmed = at->last_epoch >= at->epoch || at->end_has_matched ||

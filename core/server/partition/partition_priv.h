@@ -122,9 +122,8 @@ struct partition {
     unsigned flushes_served;      // of those, by the sync under way
     struct write_behind_state behind; // what the disk has not been given yet
     struct move_progress *move;       // to another log directory; NULL none. Owned by the log mover
-    struct epoch_end
-        matched;          // the last leader that has had the record before this offset, and found it equal
-    int64_t follower_lag; // offsets below the leader's high watermark after the last fetch
+    struct epoch_end matched; // as follower: the leader of this epoch agrees with the log up to this offset
+    int64_t follower_lag;     // offsets below the leader's high watermark after the last fetch
     struct partition_meter meter;            // its traffic
     struct damage_state damage;              // see partition_damage.h
     struct partition_outages outages;        // as leader
