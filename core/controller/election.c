@@ -37,7 +37,7 @@ broker_id election_best_candidate(const struct partition_change *b)
 }
 
 // The preferred replica may lack records that the leader has acknowledged with acks=1. So a leader that can
-// take part stays for now, and is asked to hand over (core/replica/hand_over.h).
+// take part stays for now, and is asked to hand over (core/replica_rules/hand_over.h).
 static broker_id elect_preferred(struct partition_change *b)
 {
     if (!election_may_lead(b, b->p->leader) || !partition_change__asks_leader(b))

@@ -76,8 +76,8 @@ static bool may_succeed(struct controller *c, const struct image_walk *w, const 
     return election_may_lead(&view, b->id) && silent_brokers_is_responsive(c, b);
 }
 
-// A leader with a fault is replaced at once, and a demoted one takes part (core/replica/hand_over.h). A slow
-// one may learn of that request late, so it is not asked if it has lately acknowledged nothing early.
+// A leader with a fault is replaced at once, and a demoted one takes part (core/replica_rules/hand_over.h). A
+// slow one may learn of that request late, so it is not asked if it has lately acknowledged nothing early.
 // Before release 0.7.0 that holds for every demoted leader, and the others give way unasked.
 static bool is_replaced_at_once(struct controller *c, broker_id leader, enum election_penalty penalty)
 {

@@ -129,7 +129,7 @@ static bool is_needed(struct controller *c, broker_id id, struct broker_list res
     return false;
 }
 
-// A leader removes a silent follower itself, but not its last one (core/replica/isr_removal.h).
+// A leader removes a silent follower itself, but not its last one (core/replica_rules/isr_removal.h).
 static void remove_last_follower(struct controller *c, broker_id id, struct broker_list responsive,
                                  struct record_list *records)
 {

@@ -2,7 +2,8 @@
 // The replica that a partition's leader is asked to hand over to, as a tagged field of its records.
 //
 // The controller names it in place of a planned election, and the leader proposes the change when that
-// replica has all that was acknowledged (core/replica/hand_over.h). A change of leader ends the request.
+// replica has all that was acknowledged (core/replica_rules/hand_over.h). A change of leader ends the
+// request.
 #ifndef KRAFT_METADATA_SUCCESSOR_H
 #define KRAFT_METADATA_SUCCESSOR_H
 

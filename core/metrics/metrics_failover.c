@@ -4,8 +4,8 @@
 
 #include "core/metadata/demotion.h"
 #include "core/metrics/exposition.h"
-#include "core/replica/isr_removal.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/replica_rules/isr_removal.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "core/server/partition/traffic.h"
 
 static void write_fencings(struct exposition *e)

@@ -5,7 +5,7 @@
 #include "core/metrics/exposition.h"
 #include "core/monitor/restart_check.h"
 #include "core/security/tls_provider.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "core/server/server_priv.h"
 
 static void write_process(struct exposition *e)

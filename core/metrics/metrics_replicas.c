@@ -7,9 +7,9 @@
 #include "core/metadata/min_isr.h"
 #include "core/metrics/exposition.h"
 #include "core/server/broker/replica_sample.h"
-#include "core/server/replicas/replica_aside.h"
-#include "core/server/replicas/replica_manager.h"
-#include "core/server/replicas/replica_retention.h"
+#include "core/server/replica_manager/replica_aside.h"
+#include "core/server/replica_manager/replica_manager.h"
+#include "core/server/replica_manager/replica_retention.h"
 #include "storage/journal/log_journal.h"
 
 #define TOPIC_METRICS "kafka_server_brokertopicmetrics_"

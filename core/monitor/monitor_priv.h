@@ -8,7 +8,7 @@
 #include "core/monitor/monitor.h"
 #include "core/monitor/survey.h"
 #include "core/server/link/broker_client.h"
-#include "core/server/replicas/disk_stats.h"
+#include "core/server/replica_manager/disk_stats.h"
 #include "core/server/server_priv.h"
 
 #define SECOND_US 1000000ull

@@ -182,8 +182,8 @@ struct kp_reach kp_tag_get_reach(const struct kp_unknown_tags *tags);
 void kp_tag_add_epoch_limit(struct kp_unknown_tags *tags, log_offset limit, struct arena *arena);
 log_offset kp_tag_get_epoch_limit(const struct kp_unknown_tags *tags); // 0 if it is absent
 
-// Request of a follower, and the response to it: core/replica/fetch_pipeline.h. A leader that sends no such
-// response gets one fetch at a time. The readers return false, and store nothing, if the tag is absent.
+// Request of a follower, and the response to it: core/replica_rules/fetch_pipeline.h. A leader that sends no
+// such response gets one fetch at a time. The readers return false, and store nothing, if the tag is absent.
 #define KP_TAG_PIPELINE 10140
 struct kp_pipeline_request {
     uint64_t serial;       // counts the fetcher's fetches
@@ -334,7 +334,7 @@ struct kp_scram_check kp_tag_get_scram_check(const struct kp_unknown_tags *tags)
 
 // ---- values of higher layers, whose writer, reader and layout are in the named file ----
 
-// Fetch response to KP_TAG_REPAIR, per partition: core/replica/repair_rules.c.
+// Fetch response to KP_TAG_REPAIR, per partition: core/replica_rules/repair_rules.c.
 #define KP_TAG_REPAIR_SOURCE 10002
 // WriteTxnMarkers response to KP_TAG_WANTS_SPANS, per partition: core/txn/span.c.
 #define KP_TAG_TXN_SPAN 10101

@@ -7,7 +7,7 @@
 #include "core/base/mem.h"
 #include "core/base/path.h"
 #include "core/server/active/quorum_search.h"
-#include "core/server/replicas/undo/replica_kept.h"
+#include "core/server/replica_manager/undo/replica_kept.h"
 #include "core/server/controller_client/listener_check.h"
 
 #define UNCLEAN_INTERVAL_MS 300000 // how often leaderless partitions are looked at, as in Kafka

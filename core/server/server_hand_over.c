@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// Takes the leaders of a stopping broker one step through their hand-over (core/replica/hand_over.h).
+// Takes the leaders of a stopping broker one step through their hand-over (core/replica_rules/hand_over.h).
 #include "core/base/mem.h"
 #include "core/metadata/release.h"
 #include "core/server/partition/partition_isr.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "core/server/server_priv.h"
 
 static void step(void *data, struct partition *p)

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// Sends the clients away when this broker is cut off from the cluster. core/replica/isolation.h has the
+// Sends the clients away when this broker is cut off from the cluster. core/replica_rules/isolation.h has the
 // rules.
 //
 // Such a broker never learns that it was replaced and keeps naming itself as the leader, so its clients would
 // stay. A closed connection makes them ask another broker. All calls are made on the broker loop.
 #include "core/base/mem.h"
 #include "core/protocol/gen/apis.h"
-#include "core/replica/isolation.h"
+#include "core/replica_rules/isolation.h"
 #include "core/server/liveness/failure_detector.h"
 #include "core/server/server_priv.h"
 

@@ -7,7 +7,7 @@
 #include "core/metadata/demotion.h"
 #include "core/metadata/min_isr.h"
 #include "core/server/broker/dir_probe.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "core/server/server_priv.h"
 #include "storage/dir/log_dir.h"
 

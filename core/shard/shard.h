@@ -70,7 +70,7 @@ struct shard {
     partition_id partition;               // of the coordinator's topic
     int64_t now;                          // monotonic milliseconds
     time_ms wall;                         // wall clock
-    int64_t wall_lead_ms;                 // by which that may be ahead (core/replica/retention_clock.h)
+    int64_t wall_lead_ms;                 // by which that may be ahead (core/replica_rules/retention_clock.h)
     uint64_t random[2];                   // seed of generated ids
     struct budget_share *budget;          // shared by the node's shards of this type; NULL: no limit
     struct pattern_table *pattern_table;  // of that share; NULL: nothing is forgotten early

@@ -26,7 +26,7 @@ BROKER_REPORTS = 'tests/unit/core/server/test_server broker_reports'
 BROKER_FILES = 'tests/unit/core/server/test_server broker_files'
 DEMOTION = 'tests/unit/core/controller/test_controller demotion'
 FETCH_SESSION = 'tests/unit/core/server/test_server fetch_session'
-FETCH_PIPELINE = 'tests/unit/core/replica/test_replica fetch_pipeline'
+FETCH_PIPELINE = 'tests/unit/core/replica_rules/test_replica fetch_pipeline'
 DISTANT_FOLLOWERS = 'tests/unit/core/server/test_server distant_followers'
 BESIDE_DEMOTED = 'tests/unit/core/controller/test_controller beside_demoted'
 RAFT_MODEL = 'tests/unit/raft/raft_model --seeds 30'
@@ -46,7 +46,7 @@ PARTITIONS = 'tests/unit/core/controller/test_controller partitions'
 MIN_ISR = 'tests/unit/core/controller/test_controller min_isr'
 BEST_LOG = 'tests/unit/core/controller/test_controller best_log'
 SILENT_BROKERS = 'tests/unit/core/controller/test_controller silent_brokers'
-REPLICA_STATE = 'tests/unit/core/replica/test_replica partition_state'
+REPLICA_STATE = 'tests/unit/core/replica_rules/test_replica partition_state'
 SIM = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 12000 --fault crash,stop,cut,elect --seeds 40'
 TRANSACTIONS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/transactions-over-failovers.plan'
 LOST_MARKER = 'tests/sim/runner/sim_run --plan tests/sim/corpus/power-cut-takes-a-marker.plan'
@@ -78,8 +78,8 @@ TIER_REPLICAS = 'tests/unit/core/server/test_server tier_replicas'
 COMPACTED_REPLICAS = 'tests/unit/core/server/test_server follower_compaction'
 PATCHES = 'tests/unit/storage/test_storage patch'
 
-PIPELINE = 'core/replica/fetch_pipeline.c'
-STATE = 'core/replica/partition_state.c'
+PIPELINE = 'core/replica_rules/fetch_pipeline.c'
+STATE = 'core/replica_rules/partition_state.c'
 JOURNAL = 'storage/journal/log_journal.c'
 
 BUGS = [
@@ -111,7 +111,7 @@ BUGS = [
     Bug('checkpoint-not-synced', 'storage/dir/log_dir_checkpoint.c', 'strbuf_slice(&text), true', 'strbuf_slice(&text), false', LOG),
     Bug('meta-properties-not-synced', 'storage/format/meta_properties.c', 'strbuf_slice(&text), true', 'strbuf_slice(&text), false', LOG),
     Bug('format-skips-names', 'storage/format/meta_properties.c', 'rc = fs->ops->sync_fs(fs, m->path);', 'rc = 0;', FORMAT),
-    Bug('single-flush-not-synced', 'core/server/replicas/replica_flush.c', 'plog_flush_run(&f, NULL)', '0', FLUSHES),
+    Bug('single-flush-not-synced', 'core/server/replica_manager/replica_flush.c', 'plog_flush_run(&f, NULL)', '0', FLUSHES),
 
     # Syncs of the metadata log
     Bug('raft-log-not-synced', 'raft/metadata_log_disk.c', 'if (!err && dirty) err', 'if (false) err', RAFT_WILD),
@@ -183,10 +183,10 @@ BUGS = [
     Bug('follower-reads-on-after-a-truncation', PIPELINE, 'if (follower_cursor_is_at(c, log_end))', 'if (c->first_serial > 0)',
         FETCH_PIPELINE),
     Bug('leader-reads-on-after-a-truncation', PIPELINE, '|| c->cuts != s->cuts', '', FETCH_PIPELINE),
-    Bug('follower-reports-before-its-sync', 'core/server/replication/fetcher_partition.c', 'if (!syncs)', 'if (is_ready)', DISTANT_FOLLOWERS),
+    Bug('follower-reports-before-its-sync', 'core/server/fetcher/fetcher_partition.c', 'if (!syncs)', 'if (is_ready)', DISTANT_FOLLOWERS),
     Bug('distant-follower-never-catches-up', STATE, 'if (!measure_is_on_its_way(o))', 'if (!measure_is_on_its_way(o) || now > 0)',
         DISTANT_FOLLOWERS),
-    Bug('diverging-epoch-not-compared', 'core/replica/divergence.c', 'own.epoch < fetched.epoch ||', '', REPLICAS),
+    Bug('diverging-epoch-not-compared', 'core/replica_rules/divergence.c', 'own.epoch < fetched.epoch ||', '', REPLICAS),
     Bug('new-leader-tells-an-early-end', 'core/server/partition/partition_read.c', 'if (end <= out->high_watermark)', 'if (end >= 0)', SIM),
     Bug('high-watermark-below-min-isr', STATE, '|| partition_state_under_min_isr(s)', '', REPLICA_STATE),
     Bug('joining-replica-not-awaited', STATE, '|| (s->isr_change == ISR_EXPANDING && s->pending_member == id)', '', REPLICA_STATE),
@@ -195,11 +195,11 @@ BUGS = [
     Bug('unknown-process-commits', STATE, 'epoch > o->registered_epoch &&', 'false &&', REPLICA_STATE),
     Bug('old-assignment-applied', STATE, '|| a->partition_epoch <= s->partition_epoch', '', REPLICA_STATE),
     Bug('end-offset-before-epoch-start', STATE, 's->high_watermark >= s->epoch_start', 'true', REPLICAS),
-    Bug('follower-keeps-its-own-epoch', 'core/replica/truncation.c', 'own_end = epoch_end < 0 ? at->log_start : epoch_end;', ';', REPLICAS),
+    Bug('follower-keeps-its-own-epoch', 'core/replica_rules/truncation.c', 'own_end = epoch_end < 0 ? at->log_start : epoch_end;', ';', REPLICAS),
     Bug('acks-all-answered-at-once', 'core/server/partition/partition.c', 'p->state.high_watermark > ack->last_offset', 'true', SIM),
     Bug('isr-never-expands', 'core/server/partition/partition_isr.c', 'partition_state_may_expand(s, args->replica)', 'false', SIM),
     Bug('election-without-hand-over', 'core/controller/partition_change.c', 'release_cluster_can(b->c->image, CAPABILITY_HAND_OVER, NULL)', 'false', PLANNED),
-    Bug('stop-without-hand-over', 'core/replica/hand_over.c', 'if (!any_is_behind)', 'if (true)', PLANNED),
+    Bug('stop-without-hand-over', 'core/replica_rules/hand_over.c', 'if (!any_is_behind)', 'if (true)', PLANNED),
     Bug('hand-over-answers-early', 'core/server/partition/partition_isr.c', 'if (hand_over_holds_acks(s, now)) {', 'if (false) {',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/hand-over-under-a-distant-controller.plan'),
     Bug('joins-without-the-backlog', STATE, '!o->lacks_backlog &&', '', REPLICA_STATE),
@@ -227,7 +227,7 @@ BUGS = [
         'uint8_t *b = (uint8_t *)a->records.data; if (a->records.len) { b[34] ^= 1; batch_seal(b); } int err = plog_append_copied(', SIM),
     Bug('cutoff-segment-not-synced', 'storage/aside/log_cutoff.c', 'plog__sync(c->unsynced[i])', '0', 'tests/unit/storage/test_storage aside'),
     Bug('recovery-cutoff-evicted', 'storage/aside/log_aside.c', 'aside_reason_is_evictable(item->reason) &&', '', 'tests/unit/storage/test_storage aside'),
-    Bug('follower-log-start-not-saved', 'core/server/replication/fetcher_session.c', '= e->saved_start;', '= e->at.log_start;',
+    Bug('follower-log-start-not-saved', 'core/server/fetcher/fetcher_session.c', '= e->saved_start;', '= e->at.log_start;',
         'tests/unit/core/server/test_server follower_start'),
 
     # The exhaustive search
@@ -241,9 +241,9 @@ BUGS = [
         'populate_elr(b);', SEARCH.format('min-isr 14')),
     Bug('raised-minimum-forgets-the-eligible', 'core/controller/elr.c', 'p->isr_count < minimum ? p->elr_count : 0', '0', SEARCH.format('min-isr 14')),
     Bug('leaderless-isr-shrinks', 'core/controller/partition_change.c', 'keep_in_isr(b);', ';', SEARCH.format('synced-without-elr 12')),
-    Bug('successor-lacks-acknowledged-records', 'core/replica/hand_over.c', '&& has_reached(s, o, needed_end(s));', ';',
+    Bug('successor-lacks-acknowledged-records', 'core/replica_rules/hand_over.c', '&& has_reached(s, o, needed_end(s));', ';',
         SEARCH.format('planned 14')),
-    Bug('any-absent-follower-is-trusted', 'core/replica/hand_over.c', 's->hand_over.predecessor < 0 ||', 'true ||', SEARCH.format('planned 18')),
+    Bug('any-absent-follower-is-trusted', 'core/replica_rules/hand_over.c', 's->hand_over.predecessor < 0 ||', 'true ||', SEARCH.format('planned 18')),
     Bug('new-leader-tells-an-old-end', STATE, 's->high_watermark >= s->epoch_start', 'true', SEARCH.format('one-record')),
 
     # Lost logs
@@ -255,18 +255,18 @@ BUGS = [
         'return false && s->partition_epoch', BROKER_LEADER),
     Bug('elected-short-log-serves', 'core/server/partition/partition_loss.c', 'if (partition_loss_is_due_locked(p)) { l->has_resigned = true;',
         'if (partition_loss_is_due_locked(p)) {', 'tests/unit/core/server/test_server broker_dir_reports'),
-    Bug('start-hides-a-loss', 'core/server/replicas/replica_start_loss.c', 'report_loss(m, p, found.loss);', '', BROKER_REPORTS),
-    Bug('only-replica-hides-a-loss', 'core/server/replicas/replica_start_loss.c',
+    Bug('start-hides-a-loss', 'core/server/replica_manager/replica_start_loss.c', 'report_loss(m, p, found.loss);', '', BROKER_REPORTS),
+    Bug('only-replica-hides-a-loss', 'core/server/replica_manager/replica_start_loss.c',
         'report_only_loss(m, p, log_loss_merge(found.loss, log_loss_shortened(found.cut_end)));', '',
         'tests/sim/runner/sim_run --quiet --jobs 1 --break --faults-ms 10000 --fault wipe --seeds 40'),
-    Bug('log-of-an-older-topic-is-claimed', 'core/server/replicas/replica_stored.c', 'if (!unknown && plog_set_topic_id(s->log, topic, &why) == 0)',
+    Bug('log-of-an-older-topic-is-claimed', 'core/server/replica_manager/replica_stored.c', 'if (!unknown && plog_set_topic_id(s->log, topic, &why) == 0)',
         'if (!unknown && (plog_set_topic_id(s->log, topic, &why), true))', 'tests/unit/core/server/test_server broker_partitions'),
 
     # Damage
-    Bug('truncated-records-not-kept', 'core/replica/truncation.c',
+    Bug('truncated-records-not-kept', 'core/replica_rules/truncation.c',
         'else if (offset < f->log_end && (removes_committed(f, offset) || !may_drop))', 'else if (false)', LAST_COPY),
     Bug('patch-never-completes', 'storage/repair/log_patch.c', 'if (!is_usable(p))', 'if (true)', DAMAGE),
-    Bug('one-clock-expires-records', 'core/replica/retention_clock.c', 'c->last = own;', 'return own.wall;', WRONG_CLOCK),
+    Bug('one-clock-expires-records', 'core/replica_rules/retention_clock.c', 'c->last = own;', 'return own.wall;', WRONG_CLOCK),
     Bug('patch-not-synced', 'storage/repair/log_rewrite.c', 'rc = p->file->fs->ops->sync(p->file); return', 'return', PATCHES),
     Bug('lost-marker-decides-nothing', 'storage/log/log_damaged_ranges.c', 'range->undecided >= 0 && range->undecided < to', 'false', PATCHES),
 
@@ -276,7 +276,7 @@ BUGS = [
     Bug('lost-object-goes-unnoticed', 'core/server/partition/tier/remote_objects.c', 'if (err != ERR_NOTFOUND && err != ERR_CORRUPT)',
         'err = err == ERR_NOTFOUND ? 0 : err; if (err != ERR_CORRUPT)',
         'tests/sim/runner/sim_run --quiet --jobs 1 --tiered --faults-ms 15000 --fault store-loss --seeds 30'),
-    Bug('leader-stays-behind-its-tier', 'core/replica/tier/remote_fit.c', 'if (log->log_end < head->end)', 'if (false)', TIERED),
+    Bug('leader-stays-behind-its-tier', 'core/replica_rules/tier/remote_fit.c', 'if (log->log_end < head->end)', 'if (false)', TIERED),
     Bug('damaged-segment-takes-its-producers', 'core/server/upkeep/tier/local_retention.c',
         'plog_prefix_adopt_producers(p->log, below, r->producers, r->why)', '0', 'tests/unit/core/server/test_server tier_damage'),
     Bug('restart-forgets-producers', 'storage/log/tier/log_prefix.c', 'if (anchor->producers.len == 0)', 'if (true)', TIER_REPLICAS),
@@ -293,7 +293,7 @@ BUGS = [
     Bug('coordinator-loads-half-its-log', 'core/server/coordinator/host_load.c', 'l->end = args.bound;', 'l->end = args.bound / 2;', SIM),
     Bug('compaction-drops-latest-commits', 'storage/compaction/compaction_rules.c', 'keep(c, s, at - base, tombstone);', ';', SIM),
     Bug('copy-forgets-reach-of-compaction', 'storage/log/log_reach.c', 'source.below > end && source.below > reach.below', 'false', COMPACTED_REPLICAS),
-    Bug('partial-copy-ignores-a-loss', 'core/replica/follower_reach.c', '&& shows_loss(at, a)', '&& shows_loss(at, a) && false', COMPACTED_REPLICAS),
+    Bug('partial-copy-ignores-a-loss', 'core/replica_rules/follower_reach.c', '&& shows_loss(at, a)', '&& shows_loss(at, a) && false', COMPACTED_REPLICAS),
 
     # Share groups
     Bug('aborted-records-are-shared', 'core/server/share/share_reader.c', '.is_skipped = is_aborted(read, header)',
@@ -344,16 +344,16 @@ BUGS = [
         'tests/sim/runner/sim_run --plan tests/sim/corpus/voter-addition-is-cut-off.plan'),
     Bug('loss-is-no-problem', 'core/health/image_problems.c', 'examine_losses(list, image);', '(void)examine_losses;',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/last-copy-is-truncated.plan'),
-    Bug('kept-segment-dropped', 'core/server/replicas/undo/replica_removed.c', 'if (copies[i].dir == NULL)', 'if (copies[i].dir == NULL || s->base % 2)',
+    Bug('kept-segment-dropped', 'core/server/replica_manager/undo/replica_removed.c', 'if (copies[i].dir == NULL)', 'if (copies[i].dir == NULL || s->base % 2)',
         MISTAKES.replace('none', 'reset')),
     Bug('paused-cleanup-is-no-problem', 'core/health/report_problems.c', 'if (tier->cleanup_paused)', 'if (false)', MISTAKES),
 
     # Features that meet
-    Bug('kept-log-passed-on-too-early', 'core/server/replicas/replica_dismiss.c',
+    Bug('kept-log-passed-on-too-early', 'core/server/replica_manager/replica_dismiss.c',
         'replica_apply_role(a, DELTA_ROLE_REMOVED, dismiss_removed); replica_keep_unseen(a);',
         'replica_keep_unseen(a); replica_apply_role(a, DELTA_ROLE_REMOVED, dismiss_removed);',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/holder-hears-of-two-deletions-at-once.plan'),
-    Bug('kept-log-not-passed-on-at-a-start', 'core/server/replicas/undo/replica_undo.c', 'if (!seen && !had_records &&', 'if (!seen &&',
+    Bug('kept-log-not-passed-on-at-a-start', 'core/server/replica_manager/undo/replica_undo.c', 'if (!seen && !had_records &&', 'if (!seen &&',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/holder-starts-after-two-deletions.plan'),
     Bug('offered-records-not-synced', 'core/server/upkeep/undo/removal_work.c', 'err = sync_live_log(w, e->topic_id, index);', ';',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/power-cut-between-two-attempts-of-an-undo.plan'),
@@ -372,19 +372,19 @@ BUGS = [
         'has_waited || !awaits_election(op) || true', 'tests/sim/runner/sim_run --plan tests/sim/corpus/write-reaches-the-successor-first.plan'),
 
     # Slow nodes
-    Bug('commits-wait-for-a-demoted-follower', 'core/replica/isr_removal.c', 'return followers[place].leaves;', 'return false;', SLOW.format(1)),
+    Bug('commits-wait-for-a-demoted-follower', 'core/replica_rules/isr_removal.c', 'return followers[place].leaves;', 'return false;', SLOW.format(1)),
     Bug('demotion-has-no-memory', 'core/controller/demotion/demotions.c', 'd.state = DEMOTION_PROBATION;', 'd.state = DEMOTION_NONE;', SLOW.format(2)),
     Bug('hiccups-cost-the-isrs', 'core/controller/demotion/demotions.c', 'note_share(t, found->held_percent);', 'note_share(t, 100);', DEMOTION),
     Bug('stalls-cost-the-isrs', 'core/controller/demotion/demotions.c', '< limit) return DEMOTION_REJOINED;', '< limit - 100) return DEMOTION_REJOINED;',
         SLOW.format(9120001001)),
-    Bug('small-topics-wait-for-a-backlog', 'core/server/replication/fetcher_catch_up.c', 'bytes > 0 && rank_of(e) > first', 'bytes > 0 && rank_of(e) <= first',
+    Bug('small-topics-wait-for-a-backlog', 'core/server/fetcher/fetcher_catch_up.c', 'bytes > 0 && rank_of(e) > first', 'bytes > 0 && rank_of(e) <= first',
         SLOW.format(14)),
-    Bug('timed-out-fetch-grows', 'core/server/replication/fetcher.c', 'err == ERR_TIMEOUT && was_ready', 'false',
+    Bug('timed-out-fetch-grows', 'core/server/fetcher/fetcher.c', 'err == ERR_TIMEOUT && was_ready', 'false',
         'tests/unit/core/server/test_server catch_up'),
-    Bug('jammed-connection-keeps-a-backlog', 'core/server/replication/fetcher_partition.c', 'e->is_stale |= !e->at.in_isr;', '',
+    Bug('jammed-connection-keeps-a-backlog', 'core/server/fetcher/fetcher_partition.c', 'e->is_stale |= !e->at.in_isr;', '',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/backlog-grows-behind-a-jammed-connection.plan'),
-    Bug('ended-demotion-awaits-the-backlog', 'core/replica/partition_state.c', 's->others[i].kept_up &= s->others[i].log_end >= mark;', '',
-        'tests/unit/core/replica/test_replica isr_removal'),
+    Bug('ended-demotion-awaits-the-backlog', 'core/replica_rules/partition_state.c', 's->others[i].kept_up &= s->others[i].log_end >= mark;', '',
+        'tests/unit/core/replica_rules/test_replica isr_removal'),
     Bug('leader-serves-a-move-first', 'core/server/partition/partition_read.c', 'if (wants_more &&', 'if (wants_more && false &&',
         'tests/unit/core/server/test_server catch_up'),
     Bug('stuck-backlog-excuses-a-slow-broker', 'core/controller/demotion/backlogs.c', ' && lacked < b->most_bytes;', ';', DEMOTION),
@@ -396,7 +396,7 @@ BUGS = [
         SLOW.format(3)),
     Bug('append-waits-for-a-hung-roll', 'core/server/partition/append_queue.c', 'w->refusal != KE_NONE || e->deadline <= w->now', 'e->deadline <= w->now',
         'tests/unit/core/server/test_server broker_files'),
-    Bug('follower-writes-to-a-hung-disk', 'core/server/replication/fetcher_hung.c', 'p == NULL || !partition_in_isr(p, self) ||', 'p == NULL ||',
+    Bug('follower-writes-to-a-hung-disk', 'core/server/fetcher/fetcher_hung.c', 'p == NULL || !partition_in_isr(p, self) ||', 'p == NULL ||',
         'tests/unit/core/server/test_server follower_backlog'),
     Bug('simulated-dial-needs-a-lookup', 'tests/sim/world/world_dial.c', '(n->known_names >> h->number & 1)', '!n->host->lookups_fail', SLOW.format(19)),
     Bug('every-dial-needs-a-lookup', 'net/dial.c', '!known_names_get(d->loop->node, d->host, &last)', 'true', 'tests/unit/net/test_net_dial dial'),
@@ -423,34 +423,34 @@ BUGS = [
         'controller__take_producer_range(c, m.source_cluster, records);', '', MIRROR),
     Bug('broker-keeps-its-block-of-shared-ids', 'core/server/controller_client/producer_ids.c', 'producer_range_start(next) != p->range', 'false',
         MIRROR_IDS),
-    Bug('mirror-skips-what-it-must-keep', 'core/replica/mirror/mirror_rules.c',
-        'if (at->keeps)', 'if (false)', 'tests/unit/core/replica/test_replica mirror_rules'),
+    Bug('mirror-skips-what-it-must-keep', 'core/replica_rules/mirror/mirror_rules.c',
+        'if (at->keeps)', 'if (false)', 'tests/unit/core/replica_rules/test_replica mirror_rules'),
     Bug('copied-offset-rewinds-a-reader', 'core/server/mirror/mirror_sync_owners.c', 'source->offset > local->offset;', 'true;', MIRROR_OWNERS),
     Bug('copied-config-replaces-a-newer-one', 'core/server/mirror/mirror_sync_owners.c', 'return source_changed && source_first;', 'return true;',
         MIRROR_OWNERS),
     Bug('released-fence-is-lifted', 'core/metadata/mirror/mirror_switches.c', 's->phase <= SWITCH_FENCING', 's->phase <= SWITCH_RELEASED', SWITCHES),
     Bug('switch-goes-on-after-its-deadline', 'core/controller/mirror/controller_mirror_switches.c', 'to < SWITCH_DONE &&', 'false &&', SWITCHES),
     Bug('split-sites-meet-at-the-later-fork', 'core/metadata/mirror/mirror_history.c', 'if (is_own_later)', 'if (false)',
-        'tests/unit/core/replica/test_replica mirror_history'),
+        'tests/unit/core/replica_rules/test_replica mirror_history'),
     Bug('tail-begins-where-the-log-is-cut', 'storage/aside/log_cutoff.c', '|| s->base < c->copied_below', '', 'tests/unit/storage/test_storage aside'),
     Bug('broker-obeys-its-own-file', 'core/config/resolve.c', 'chain->stored.get ? topic_default_named(name) : NULL', 'NULL',
         'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault crash,reassign --seeds 20'),
-    Bug('held-partition-gets-a-batch', 'core/server/replication/fetcher_session.c', 'e->held ? FETCH_BYTES_HELD : ', '',
+    Bug('held-partition-gets-a-batch', 'core/server/fetcher/fetcher_session.c', 'e->held ? FETCH_BYTES_HELD : ', '',
         'tests/unit/core/server/test_server catch_up'),
-    Bug('catch-up-does-not-yield', 'core/server/replication/fetcher_catch_up.c', 'f->probes = catches_up && bytes > 0;', 'catches_up = false;',
+    Bug('catch-up-does-not-yield', 'core/server/fetcher/fetcher_catch_up.c', 'f->probes = catches_up && bytes > 0;', 'catches_up = false;',
         'tests/unit/core/server/test_server catch_up'),
-    Bug('slow-disk-gets-large-responses', 'core/server/replication/fetcher_catch_up.c', 'bytes = f->catch_up.append_bytes_max;', ';',
+    Bug('slow-disk-gets-large-responses', 'core/server/fetcher/fetcher_catch_up.c', 'bytes = f->catch_up.append_bytes_max;', ';',
         'tests/unit/core/server/test_server catch_up'),
-    Bug('responses-shrink-in-vain', 'core/server/replication/fetcher_catch_up.c', 'took > APPEND_US_MAX && is_no_faster(now, last)',
+    Bug('responses-shrink-in-vain', 'core/server/fetcher/fetcher_catch_up.c', 'took > APPEND_US_MAX && is_no_faster(now, last)',
         'false && is_no_faster(now, last)', 'tests/unit/core/server/test_server catch_up'),
     Bug('older-broker-loses-the-throttle', 'core/controller/moves/plan_schedule.c', 'throttle_keep_move(&s->change.throttle, &s->change.plan, m);', '',
         'tests/unit/core/controller/test_controller move_plan'),
-    Bug('move-fills-the-disk', 'core/server/replication/fetcher_partition.c', 'else if (is_move_without_room(e, a->records))', 'else if (false)',
+    Bug('move-fills-the-disk', 'core/server/fetcher/fetcher_partition.c', 'else if (is_move_without_room(e, a->records))', 'else if (false)',
         'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault reassign --seeds 40'),
     Bug('new-setting-does-not-flush', 'core/server/partition/partition.c', 'if (is_due) partition_want_flush(p);', '', SYNCS_LATER),
-    Bug('consumers-pass-the-leaders-disk', 'core/replica/partition_state.c', 's->log_end < s->unsynced_from ? s->log_end : s->unsynced_from',
+    Bug('consumers-pass-the-leaders-disk', 'core/replica_rules/partition_state.c', 's->log_end < s->unsynced_from ? s->log_end : s->unsynced_from',
         's->log_end', 'tests/unit/core/server/test_server follower_backlog'),
-    Bug('first-fetch-waits', 'core/server/replication/fetcher_session.c', '!e->accepted &&', 'false &&',
+    Bug('first-fetch-waits', 'core/server/fetcher/fetcher_session.c', '!e->accepted &&', 'false &&',
         'tests/unit/core/server/test_server synced_writes'),
     Bug('follower-does-not-promise', 'core/server/partition/partition_follow.c', 'log_synced_follows(p->log);', '',
         'tests/unit/core/server/test_server synced_writes'),
@@ -487,7 +487,7 @@ BUGS = [
     Bug('offsets-expire-by-one-clock', 'core/group/expiry.c', 's->wall - s->wall_lead_ms', 's->wall', 'tests/unit/core/group/test_group expiry'),
     Bug('commit-makes-new-partitions-old', 'core/group/offset_requests.c', 'stored && stored->known_partitions > 0 ?', 'false ?',
         'tests/unit/core/group/test_group new_partitions'),
-    Bug('stored-time-ignored', 'core/replica/retention_clock.c', 'c->trusted.wall = stored;', ';', 'tests/unit/core/replica/test_replica retention_clock'),
+    Bug('stored-time-ignored', 'core/replica_rules/retention_clock.c', 'c->trusted.wall = stored;', ';', 'tests/unit/core/replica_rules/test_replica retention_clock'),
     Bug('leader-keeps-a-minimum-of-1', 'core/server/partition/topic_rules.c', 'by_factor ? MIN_ISR_BY_FACTOR :', 'by_factor ? 1 :', GROWTH),
     Bug('three-replicas-acknowledge-alone', 'core/controller/controller_min_isr.c', '? MIN_ISR_BY_FACTOR : 1;', '? 1 : 1;', GROWTH),
     Bug('leader-ignores-the-factor', STATE, 'min_isr_effective(s->min_isr,', 'min_isr_effective(s->min_isr == MIN_ISR_BY_FACTOR ? 1 : s->min_isr,',

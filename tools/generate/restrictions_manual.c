@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "core/protocol/gen/errors.h"
-#include "core/replica/restrictions.h"
+#include "core/replica_rules/restrictions.h"
 
 static const char *const work_names[WORK_KINDS] = {"load",   "use",    "lead",    "follow",
                                                    "write",  "mark",   "produce", "consume",
@@ -21,7 +21,7 @@ static void print_work(unsigned work)
 
 int main(void)
 {
-    printf("<!-- Generated from core/replica/restrictions.c by build/tools/restrictions-manual -->\n"
+    printf("<!-- Generated from core/replica_rules/restrictions.c by build/tools/restrictions-manual -->\n"
            "| The replica is restricted while | Forbidden | Error | Outage |\n|---|---|---|---|\n");
     for (const struct restriction *r = restrictions; r < restrictions + RESTRICTION_COUNT; r++) {
         printf("| %s | ", r->sentence);

@@ -16,8 +16,8 @@ from pathlib import Path
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-ALL_CORE = ['base', 'protocol', 'record', 'config', 'metadata', 'security', 'planner', 'controller', 'autopilot', 'health', 'replica', 'shard',
-            'share', 'group', 'txn']
+ALL_CORE = ['base', 'protocol', 'record', 'config', 'metadata', 'security', 'planner', 'controller', 'autopilot', 'health', 'replica_rules',
+            'shard', 'share', 'group', 'txn']
 DECIDERS = ['security', 'metadata', 'protocol', 'record', 'config', 'base']
 
 def core(*names):
@@ -41,7 +41,7 @@ ROOMS = {
     'core/controller': (core('planner', *DECIDERS), []),
     'core/autopilot': (core('controller', 'planner', *DECIDERS), []),
     'core/health': (core('controller', 'planner', *DECIDERS), []),
-    'core/replica': (core(*DECIDERS), []),
+    'core/replica_rules': (core(*DECIDERS), []),
     'core/shard': (core(*DECIDERS), []),
     'core/share': (core('controller', 'shard', *DECIDERS), []),
     'core/group': (core('controller', 'share', 'shard', *DECIDERS), ['pcre2.h']),
@@ -55,9 +55,9 @@ ROOMS.update((room, (core('protocol', 'record', 'base') + STORAGE[:i], [])) for 
 ROOMS.update((room, (ROOMS[room][0] + LOG_LAYER, [])) for room in LOG_LAYER)
 ROOMS['core/recovery'] = (STORAGE + core('controller', *DECIDERS), [])
 BELOW_SERVER = ['raft', 'core/recovery'] + STORAGE + core(*ALL_CORE)
-REPLICA_LAYERS = core(*('server/' + layer for layer in ('scheduler', 'tier/cache', 'partition', 'replicas', 'broker', 'upkeep')))
+REPLICA_LAYERS = core(*('server/' + layer for layer in ('scheduler', 'tier/cache', 'partition', 'replica_manager', 'broker', 'upkeep')))
 SERVER = core('server/request') + REPLICA_LAYERS + core(*('server/' + layer for layer in (
-    'link', 'controller_client', 'liveness', 'replication', 'active', 'coordinator', 'share', 'tier', 'mirror', 'health', 'api')))
+    'link', 'controller_client', 'liveness', 'fetcher', 'isr', 'active', 'coordinator', 'share', 'tier', 'mirror', 'health', 'api')))
 APIS = core(*('server/api/' + subject for subject in (
     'data', 'group', 'txn', 'share', 'config', 'security', 'topic', 'cluster', 'quorum', 'moves', 'tier', 'mirror', 'undo')))
 ROOMS.update((room, (BELOW_SERVER + SERVER[:i], [])) for i, room in enumerate(SERVER))
@@ -73,9 +73,9 @@ ADMIN = 'tools/kraft-admin/'
 ADMIN_LAYERS = [['text'], ['session'], ['cluster', 'topics', 'records', 'groups', 'security', 'brokers', 'moves', 'storage', 'tier', 'mirror', 'controllers'],
                 ['apply', 'backup', 'bench', 'undo']]
 # Only these rooms see struct partition and take its lock. A header that includes a private one must be listed too.
-PARTITION_ROOMS = REPLICA_LAYERS + core('server/replication', 'server/tier')
-PARTITION_PRIVATE = core('server/partition/partition_priv.h', 'server/partition/tier/partition_tier.h', 'server/replicas/replica_internal.h',
-                         'server/upkeep/log_move.h', 'server/tier/tier_priv.h', 'server/replicas/undo/kept_review.h')
+PARTITION_ROOMS = REPLICA_LAYERS + core('server/fetcher', 'server/isr', 'server/tier')
+PARTITION_PRIVATE = core('server/partition/partition_priv.h', 'server/partition/tier/partition_tier.h', 'server/replica_manager/replica_internal.h',
+                         'server/upkeep/log_move.h', 'server/tier/tier_priv.h', 'server/replica_manager/undo/kept_review.h')
 
 # The C library and compiler headers that every room may use; anything with a system call behind it is apart.
 STDLIB = {'assert.h', 'ctype.h', 'errno.h', 'inttypes.h', 'limits.h', 'math.h', 'float.h', 'stdalign.h', 'stdarg.h', 'stdatomic.h',

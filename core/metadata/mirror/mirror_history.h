@@ -40,7 +40,7 @@ static inline struct history_entry mirror_history_last(const struct mirror_histo
 bool mirror_history_continues(const struct mirror_history *h, const struct mirror_history *other);
 // Where a site must cut its log to follow the promoted site `other`: at the entry by which one history
 // continues the other. After a restore, only the batches can confirm it
-// (core/replica/mirror/log_comparison.h). -1: not known yet.
+// (core/replica_rules/mirror/log_comparison.h). -1: not known yet.
 log_offset mirror_history_cut(const struct mirror_history *own, const struct mirror_history *other);
 
 // The text, in rows and requests, is COUNT and then SITE EPOCH OFFSET FORK NEWEST for each entry.

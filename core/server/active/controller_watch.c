@@ -6,7 +6,7 @@
 //    (connection_watch.h; standby controllers watch too, so that a newly active one can decide at once);
 //  - no heartbeat or quorum connection with that node is open;
 //  - a grace time has passed, in which a live broker would have connected again.
-// Anything else (a hang, a cut link, a firewall) is left to the session timeout.
+// A broker that hangs or is cut off refuses nothing. The failure detector finds it (silent_brokers.h).
 #include "core/server/active/controller_node_priv.h"
 
 #include "core/base/mem.h"

@@ -9,7 +9,7 @@
 #include "core/metadata/delta.h"
 #include "core/server/broker/data_plane.h"
 #include "core/server/broker/fetch_session.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 
 static void take_image(struct node_task *t)
 {

@@ -18,12 +18,12 @@
 #include "core/health/critical_count.h"
 #include "core/server/partition/broker_env.h"
 #include "core/server/partition/outage.h"
-#include "core/server/replicas/partition_cache.h"
+#include "core/server/replica_manager/partition_cache.h"
 #include "core/server/request/request.h"
 
 struct image;           // core/metadata/image.h: the cluster image
 struct image_delta;     // core/metadata/delta.h: what changed between two images
-struct replica_manager; // core/server/replicas/replica_manager.h: this broker's partitions
+struct replica_manager; // core/server/replica_manager/replica_manager.h: this broker's partitions
 struct fetch_sessions;  // core/server/broker/fetch_session.h: incremental fetch sessions (KIP-227)
 struct data_plane;      // core/server/broker/data_plane.h: appends and parked requests of one loop
 struct forwarder;

@@ -4,7 +4,7 @@
 // Usage, all on one data loop: commit_init, commit_add for each batch, commit_submit. The batches are written
 // at the end of the turn, in the order they were added. With acks=-1 the commit then waits for the high
 // watermark, and with acks other than 0 for the disk if the topic's flush settings ask for it. With acks=1
-// it waits for the followers while the leader has no lease (core/replica/ack_lease.h).
+// it waits for the followers while the leader has no lease (core/replica_rules/ack_lease.h).
 //
 // A part fails in one of two ways:
 // - entry.error is set: the batch is not in the log (not the leader, ISR too small, disk full, bad sequence,

@@ -21,7 +21,7 @@
 #include "core/base/types.h"
 #include "core/base/uuid.h"
 #include "core/protocol/gen/fetch_request.h"
-#include "core/replica/fetch_pipeline.h"
+#include "core/replica_rules/fetch_pipeline.h"
 #include "core/server/partition/watch.h"
 
 #define FETCH_SESSION_FINAL_EPOCH (-1)           // closes a session, or asks for none

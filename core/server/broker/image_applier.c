@@ -5,7 +5,7 @@
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "core/server/scheduler/stall_guard.h"
 
 #define TICKS_PER_TIMEOUT 10 // a stall is noticed at most a tenth of the timeout late

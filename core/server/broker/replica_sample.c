@@ -7,7 +7,7 @@
 #include "core/record/batch.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/tier/partition_tier.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "storage/repair/log_verify.h"
 
 #define READS_MAX 16 // to get past cold pages and transaction markers

@@ -6,8 +6,8 @@
 
 #include "core/base/mem.h"
 #include "core/base/path.h"
-#include "core/server/replicas/replica_aside.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_aside.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "storage/format/epoch_cache.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/small_file.h"

@@ -8,7 +8,8 @@
 //   any --broker_lifecycle_shut_down--> STOPPING --controller lets go, or the time is over--> STOPPED
 //
 // A running broker gets there through HANDING_OVER, in which its leaders see to it that their successors have
-// all acknowledged records (core/replica/hand_over.h). It returns there if it is given a partition meanwhile.
+// all acknowledged records (core/replica_rules/hand_over.h). It returns there if it is given a partition
+// meanwhile.
 //
 // Belongs to the broker loop, so that a busy data path never looks dead. Failures of the line are the
 // channel's business; a registration that never succeeds ends the node
@@ -21,7 +22,7 @@
 #include "core/base/node.h"
 #include "core/base/uuid.h"
 #include "core/config/endpoint.h"
-#include "core/replica/hand_over.h"
+#include "core/replica_rules/hand_over.h"
 
 struct broker_lifecycle;
 struct controller_channel;

@@ -17,8 +17,8 @@
 #include "core/server/controller_client/controller_channel.h"
 #include "core/server/controller_client/stray_comparison.h"
 #include "core/server/partition/partition_usage.h"
-#include "core/server/replicas/replica_aside.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_aside.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "core/server/upkeep/log_mover.h"
 #include "storage/journal/journal_life.h"
 

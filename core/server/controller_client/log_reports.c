@@ -23,7 +23,7 @@
 #include "core/server/controller_client/controller_channel.h"
 #include "core/server/controller_client/dir_assignments.h"
 #include "core/server/partition/partition_loss.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "core/server/scheduler/stall_guard.h"
 #include "storage/dir/log_dir_losses.h"
 

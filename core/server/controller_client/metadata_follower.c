@@ -19,7 +19,7 @@
 #include "core/protocol/metadata_record.h"
 #include "core/record/batch.h"
 #include "core/record/builder.h"
-#include "core/replica/follower.h"
+#include "core/replica_rules/follower.h"
 #include "core/server/controller_client/kafka_probe.h"
 #include "raft/broker_copy.h"
 #include "storage/repair/log_verify.h"

@@ -9,8 +9,8 @@
 #include "core/config/resolve.h"
 #include "core/metadata/delta.h"
 #include "core/recovery/metadata_copy.h"
-#include "core/server/replicas/replica_manager.h"
-#include "core/server/replicas/replica_unknown.h"
+#include "core/server/replica_manager/replica_manager.h"
+#include "core/server/replica_manager/replica_unknown.h"
 
 #define ACCEPT_KEY "kraft.metadata.accept.older"
 #define APPLIED_PAUSE_MS 1000       // between two writes of the applied mark

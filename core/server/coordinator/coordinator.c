@@ -5,7 +5,7 @@
 #include "core/server/coordinator/host.h"
 #include "core/server/coordinator/shared_deltas.h"
 #include "core/shard/name_patterns.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 
 static void resign_lost(struct coordinator_loop *l)
 {

@@ -6,7 +6,7 @@
 
 #include "core/base/mem.h"
 #include "core/server/broker/data_plane.h"
-#include "core/server/replicas/replica_retention.h"
+#include "core/server/replica_manager/replica_retention.h"
 
 #define LOAD_WAIT_MS 500    // a request waits this long for a load, which usually spares the client a backoff
 #define TIMERS_PER_TURN 64  // so that a mass expiry does not hold up the loop

@@ -23,7 +23,7 @@
 #include "core/server/mirror/mirror_service.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_usage.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "core/server/request/request_stats.h"
 #include "core/server/broker/replica_sample.h"
 #include "core/server/upkeep/scrubber.h"

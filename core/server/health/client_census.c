@@ -5,8 +5,8 @@
 #include "core/config/server_config.h"
 #include "core/metadata/held_topics.h"
 #include "core/server/partition/partition_usage.h"
-#include "core/server/replicas/replica_manager.h"
-#include "core/server/replication/latency_meter.h"
+#include "core/server/replica_manager/replica_manager.h"
+#include "core/server/isr/latency_meter.h"
 #include "core/server/request/client_usage.h"
 
 static void visit_cb(struct node_task *t)

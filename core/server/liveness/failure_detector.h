@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tells which of the other brokers are alive, silent, dead or unable to reach this one.
-// core/replica/liveness.h has the rules.
+// core/replica_rules/liveness.h has the rules.
 //
 // Requests arrive on data loops, which load can stall, so a broker does not probe by sending one. Instead
 // each broker parks an AwaitProbe request at every peer, from its broker loop (probe_line.h). The peer probes
@@ -15,8 +15,8 @@
 
 #include "core/base/node.h"
 #include "core/metadata/image.h"
-#include "core/replica/isr_removal.h"
-#include "core/replica/liveness.h"
+#include "core/replica_rules/isr_removal.h"
+#include "core/replica_rules/liveness.h"
 
 struct failure_detector;
 struct request;

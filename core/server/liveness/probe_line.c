@@ -9,7 +9,7 @@
 #include "core/protocol/gen/await_probe_request.h"
 #include "core/protocol/gen/await_probe_response.h"
 #include "core/protocol/gen/errors.h"
-#include "core/replica/liveness.h"
+#include "core/replica_rules/liveness.h"
 #include "core/server/link/broker_endpoint.h"
 
 #define DIAL_TIMEOUT_MS 2000                         // for each step of a dial

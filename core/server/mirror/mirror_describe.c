@@ -9,7 +9,7 @@
 #include "core/protocol/mirror_report.h"
 #include "core/server/mirror/mirror_sync.h"
 #include "core/server/partition/partition_query.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 
 static void add_progress(const struct mirror_status *status, struct arena *arena,
                          mirror_partition_report *out)

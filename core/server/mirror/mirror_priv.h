@@ -10,12 +10,12 @@
 #define KRAFT_SERVER_MIRROR_PRIV_H
 
 #include "core/base/hmap.h"
-#include "core/replica/mirror/mirror_rules.h"
+#include "core/replica_rules/mirror/mirror_rules.h"
 #include "core/server/link/partition_key.h"
 #include "core/server/mirror/cluster_client.h"
 #include "core/server/mirror/mirror_service.h"
 #include "core/server/partition/mirror/partition_mirror.h"
-#include "core/server/replicas/replica_observer.h"
+#include "core/server/replica_manager/replica_observer.h"
 
 // What a poll has found since the last fetch.
 struct source_bounds {

@@ -11,7 +11,7 @@
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/commit_mirror_request.h"
 #include "core/server/mirror/mirror_sync.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 
 #define TICK_MS 500
 #define REFRESH_TICKS 20 // between two Metadata requests for all partitions

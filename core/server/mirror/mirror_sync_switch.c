@@ -5,7 +5,7 @@
 #include "core/protocol/gen/list_offsets_request.h"
 #include "core/protocol/gen/list_offsets_response.h"
 #include "core/protocol/kraft_tags.h"
-#include "core/replica/mirror/log_comparison.h"
+#include "core/replica_rules/mirror/log_comparison.h"
 #include "core/server/mirror/mirror_sync_priv.h"
 
 #define CUTS_MAX 4000       // of one commit

@@ -15,7 +15,7 @@
 #include "core/base/mutex.h"
 #include "core/base/uuid.h"
 #include "core/protocol/gen/errors.h"
-#include "core/replica/partition_state.h"
+#include "core/replica_rules/partition_state.h"
 #include "core/server/partition/reader_kind.h"
 #include "core/server/partition/topic_rules.h"
 #include "core/server/partition/watch.h"

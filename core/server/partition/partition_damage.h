@@ -2,12 +2,12 @@
 // The one path for damage in a replica's log: whoever suspects or finds damage reports it here.
 //
 // A suspicion is verified in the background. Damage is logged, counted and passed to the repairer
-// (core/server/replication/repair.h).
+// (core/server/fetcher/repair.h).
 #ifndef KRAFT_SERVER_PARTITION_DAMAGE_H
 #define KRAFT_SERVER_PARTITION_DAMAGE_H
 
-#include "core/replica/follower.h"
-#include "core/replica/repair_rules.h"
+#include "core/replica_rules/follower.h"
+#include "core/replica_rules/repair_rules.h"
 #include "core/server/partition/damage_state.h"
 #include "core/server/partition/partition.h"
 #include "storage/repair/log_check.h"

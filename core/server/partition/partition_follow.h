@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// Carries out a follower's decisions (core/replica/follower.h) on the partition's log. Any thread.
+// Carries out a follower's decisions (core/replica_rules/follower.h) on the partition's log. Any thread.
 #ifndef KRAFT_SERVER_PARTITION_FOLLOW_H
 #define KRAFT_SERVER_PARTITION_FOLLOW_H
 
-#include "core/replica/follower.h"
+#include "core/replica_rules/follower.h"
 #include "core/server/partition/partition.h"
 
 enum follow_result {

@@ -2,7 +2,7 @@
 // Expands and shrinks a leader's ISR.
 #include "core/server/partition/partition_isr.h"
 
-#include "core/replica/fetch_pipeline.h"
+#include "core/replica_rules/fetch_pipeline.h"
 #include "core/metadata/demotion.h"
 #include "core/metadata/image.h"
 #include "core/server/partition/partition_priv.h"

@@ -5,7 +5,7 @@
 #ifndef KRAFT_SERVER_PARTITION_ISR_H
 #define KRAFT_SERVER_PARTITION_ISR_H
 
-#include "core/replica/hand_over.h"
+#include "core/replica_rules/hand_over.h"
 #include "core/server/partition/partition.h"
 
 struct image;

@@ -7,8 +7,8 @@
 
 #include "core/base/arrivals.h"
 #include "core/base/progress.h"
-#include "core/replica/restrictions.h"
-#include "core/replica/synced_writes.h"
+#include "core/replica_rules/restrictions.h"
+#include "core/replica_rules/synced_writes.h"
 #include "core/server/partition/broker_env.h"
 #include "core/server/partition/outage.h"
 #include "core/server/partition/partition.h"

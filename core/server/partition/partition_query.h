@@ -5,7 +5,7 @@
 #ifndef KRAFT_SERVER_PARTITION_QUERY_H
 #define KRAFT_SERVER_PARTITION_QUERY_H
 
-#include "core/replica/repair_rules.h"
+#include "core/replica_rules/repair_rules.h"
 #include "core/server/partition/partition.h"
 #include "storage/repair/log_check.h"
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Finds the restrictions of a replica (core/replica/restrictions.h). It changes nothing and does no I/O.
+// Finds the restrictions of a replica (core/replica_rules/restrictions.h). It changes nothing and does no
+// I/O.
 #include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/mirror/partition_mirror.h"
 #include "core/server/partition/partition_priv.h"

@@ -4,7 +4,7 @@
 #ifndef KRAFT_SERVER_PARTITION_THROTTLE_H
 #define KRAFT_SERVER_PARTITION_THROTTLE_H
 
-#include "core/replica/follower.h"
+#include "core/replica_rules/follower.h"
 #include "core/server/scheduler/throttle.h"
 
 struct image;

@@ -2,7 +2,7 @@
 // A follower's truncation: the facts for its plan, the cut, and the reports that follow.
 #include "core/server/partition/partition_truncate.h"
 
-#include "core/replica/truncation.h"
+#include "core/replica_rules/truncation.h"
 #include "core/server/partition/mirror/partition_mirror.h"
 #include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_damage.h"

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// Carries out a follower's truncation, as core/replica/truncation.h plans it.
+// Carries out a follower's truncation, as core/replica_rules/truncation.h plans it.
 #ifndef KRAFT_SERVER_PARTITION_TRUNCATE_H
 #define KRAFT_SERVER_PARTITION_TRUNCATE_H
 
-#include "core/replica/follower.h"
+#include "core/replica_rules/follower.h"
 #include "core/server/partition/partition_cut.h"
 
 // `a` is a FOLLOWER_TRUNCATE or a FOLLOWER_RESTART that was decided at `at`. The caller holds the io_lock

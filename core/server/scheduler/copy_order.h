@@ -9,7 +9,7 @@
 
 #include <stdatomic.h>
 
-#include "core/replica/follower.h"
+#include "core/replica_rules/follower.h"
 
 #define COPY_RANKS (2 * NEEDS)
 

@@ -9,8 +9,8 @@
 #include "core/group/undo/history_report.h"
 #include "core/group/share/share_requests.h"
 #include "core/server/coordinator/coordinator.h"
-#include "core/server/share/end_offsets.h"
-#include "core/server/share/lost_offsets.h"
+#include "core/server/coordinator/end_offsets.h"
+#include "core/server/coordinator/lost_offsets.h"
 #include "core/server/share/state_client.h"
 
 struct partition_call {

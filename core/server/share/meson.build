@@ -1,10 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
   'dead_letters.c',
-  'end_offsets.c',
   'group_service.c',
   'letter_batch.c',
-  'lost_offsets.c',
   'share_figures.c',
   'share_leader.c',
   'share_partition.c',

@@ -12,7 +12,7 @@
 #include "core/config/pools.h"
 #include "core/recovery/generation.h"
 #include "core/server/partition/image_configs.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 
 #define THREADS_MAX 256 // of the pool, whatever the configuration says
 

@@ -18,7 +18,7 @@
 
 #include "core/base/mem.h"
 #include "core/metadata/release.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "storage/aside/log_cutoff.h"
 #include "storage/format/producer_state.h"
 #include "storage/tier/segment_download.h"

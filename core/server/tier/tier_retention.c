@@ -5,7 +5,7 @@
 // deleted file.delete.delay.ms later, when no reader needs them any more.
 #include "core/server/tier/tier_priv.h"
 
-#include "core/server/replicas/replica_retention.h"
+#include "core/server/replica_manager/replica_retention.h"
 #include "storage/log/log_age.h"
 
 struct expiry {

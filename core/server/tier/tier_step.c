@@ -10,7 +10,7 @@
 #include "core/metadata/release.h"
 #include "core/recovery/generation.h"
 #include "core/server/partition/mirror/partition_mirror.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 
 #define DELAY_MS_MAX (10LL * 366 * 86400000) // any longer one means never
 #define WARNINGS_PERIOD_US 60000000

@@ -13,7 +13,7 @@
 #include "core/server/broker/broker.h"
 #include "core/server/partition/image_configs.h"
 #include "core/server/partition/partition_damage.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "core/server/upkeep/upkeep.h"
 #include "storage/compaction/compaction.h"
 #include "storage/log/log_prepare.h"

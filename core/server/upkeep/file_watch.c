@@ -7,7 +7,7 @@
 
 #include "core/base/mem.h"
 #include "core/server/partition/partition_damage.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 
 #define PAUSE_MS 2000
 #define FEW_REPLICAS 250 // up to here a pass is one step

@@ -4,9 +4,9 @@
 
 #include "core/base/mem.h"
 #include "core/server/partition/partition_damage.h"
-#include "core/server/replicas/copy_room.h"
-#include "core/server/replicas/replica_aside.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/copy_room.h"
+#include "core/server/replica_manager/replica_aside.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "storage/aside/log_aside.h"
 #include "storage/log/log_future.h"
 #include "storage/repair/log_verify.h"

@@ -9,7 +9,7 @@
 #include "core/config/pools.h"
 #include "core/server/broker/broker.h"
 #include "core/server/upkeep/log_move.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "core/server/upkeep/upkeep.h"
 
 #define STEP_BYTES_MAX (1 << 20) // held in memory

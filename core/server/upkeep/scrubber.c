@@ -26,7 +26,7 @@
 #include "core/server/partition/image_configs.h"
 #include "core/server/upkeep/file_watch.h"
 #include "core/server/upkeep/replica_check.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "core/server/upkeep/upkeep.h"
 #include "storage/format/scrub_checkpoint.h"
 

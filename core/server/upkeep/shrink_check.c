@@ -10,7 +10,7 @@
 #include "core/server/broker/broker.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "core/server/upkeep/upkeep.h"
 
 #define STEP_BYTES (4U << 20)

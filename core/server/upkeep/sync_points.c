@@ -9,7 +9,7 @@
 
 #include "core/base/mem.h"
 #include "core/config/pools.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "core/server/scheduler/scheduler.h"
 #include "storage/log/log_prepare.h"
 #include "storage/log/log_sync_point.h"

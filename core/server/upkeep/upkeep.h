@@ -5,7 +5,7 @@
 #define KRAFT_SERVER_UPKEEP_H
 
 #include "core/base/logline.h"
-#include "core/server/replicas/replica_observer.h"
+#include "core/server/replica_manager/replica_observer.h"
 #include "core/server/scheduler/scheduler.h"
 
 struct broker;

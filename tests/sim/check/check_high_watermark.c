@@ -8,7 +8,7 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/metadata/image.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "raft/quorum_impl.h"
 #include "storage/log/log_impl.h"
 #include "tests/sim/check/checkers.h"

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/metadata/image.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "core/server/server_priv.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/reference.h"

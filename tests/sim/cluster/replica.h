@@ -3,7 +3,7 @@
 #ifndef KRAFT_SIM_REPLICA_H
 #define KRAFT_SIM_REPLICA_H
 
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "tests/sim/cluster/cluster.h"
 
 static inline struct sim_node *sim_broker(const struct sim *s, broker_id id)

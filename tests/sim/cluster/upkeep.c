@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include "core/controller/undo/history.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "raft/quorum_impl.h"
 #include "storage/undo/kept_log.h"
 #include "storage/log/log_impl.h"

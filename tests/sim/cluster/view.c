@@ -6,7 +6,7 @@
 #include "core/server/controller_client/metadata_follower_priv.h"
 #include "core/server/broker/fetch_session.h"
 #include "core/server/tier/cache/remote_cache_priv.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "core/server/request/request_conn.h"
 #include "raft/quorum_impl.h"
 #include "storage/log/log_impl.h"

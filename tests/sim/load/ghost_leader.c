@@ -11,8 +11,8 @@
 #include "core/protocol/gen/offset_for_leader_epoch_request.h"
 #include "core/protocol/gen/offset_for_leader_epoch_response.h"
 #include "core/server/partition/partition.h"
-#include "core/server/replicas/replica_internal.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_internal.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "tests/sim/load/ghost.h"
 
 #define NEVER_WAS INT32_MAX // a flipped bit in a log can raise the leader epoch to half of this

@@ -21,7 +21,7 @@
 #include "core/protocol/gen/produce_request.h"
 #include "core/protocol/gen/produce_response.h"
 #include "core/record/builder.h"
-#include "core/server/replicas/undo/replica_removed.h"
+#include "core/server/replica_manager/undo/replica_removed.h"
 #include "storage/layout.h"
 #include "tests/sim/check/check.h"
 #include "tests/sim/check/ledger.h"

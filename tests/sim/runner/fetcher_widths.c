@@ -4,7 +4,7 @@
 // Work takes no time in the simulator, so no fetcher would ever find its loop busy. The linker routes each
 // report through this file.
 #include "core/base/hash.h"
-#include "core/replica/fetcher_load.h"
+#include "core/replica_rules/fetcher_load.h"
 
 #define CHANGE_ONE_IN 3 // of the reports
 

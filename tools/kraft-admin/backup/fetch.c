@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Adds the new batches of one partition to a series.
 //
-// It asks what a mirror asks, and core/replica/mirror/mirror_rules.h judges the answers: whether the leader
-// still has the last batch of the series, and whether compaction has purged a tombstone that the series
-// lacks.
+// It asks what a mirror asks, and core/replica_rules/mirror/mirror_rules.h judges the answers: whether the
+// leader still has the last batch of the series, and whether compaction has purged a tombstone that the
+// series lacks.
 #include "core/base/mem.h"
 #include "core/protocol/gen/fetch_request.h"
 #include "core/protocol/gen/fetch_response.h"
@@ -11,7 +11,7 @@
 #include "core/protocol/gen/list_offsets_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/record/crc32c.h"
-#include "core/replica/mirror/mirror_rules.h"
+#include "core/replica_rules/mirror/mirror_rules.h"
 #include "tools/kraft-admin/backup/create.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/topics/topics.h"

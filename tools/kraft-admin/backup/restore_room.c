@@ -7,7 +7,7 @@
 #include "core/base/mem.h"
 #include "core/config/tier_config.h"
 #include "core/protocol/kraft_tags.h"
-#include "core/replica/mirror/mirror_rules.h"
+#include "core/replica_rules/mirror/mirror_rules.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/text/units.h"

@@ -5,7 +5,7 @@
 
 #include "core/protocol/gen/describe_damage_response.h"
 #include "core/protocol/gen/give_up_ranges_request.h"
-#include "core/replica/lost_ranges.h"
+#include "core/replica_rules/lost_ranges.h"
 #include "tools/kraft-admin/brokers/verify.h"
 
 struct surveyed_replica {

@@ -13,7 +13,7 @@
 #include "core/protocol/gen/describe_copied_request.h"
 #include "core/protocol/gen/describe_copied_response.h"
 #include "core/protocol/kraft_tags.h"
-#include "core/replica/mirror/log_comparison.h"
+#include "core/replica_rules/mirror/log_comparison.h"
 #include "tools/kraft-admin/mirror/mirror_takeover.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/topics/configs.h"

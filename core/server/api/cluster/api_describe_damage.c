@@ -7,7 +7,7 @@
 #include "core/server/api/api.h"
 #include "core/server/broker/broker.h"
 #include "core/server/partition/partition_give_up.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "core/server/upkeep/scrubber.h"
 #include "core/server/upkeep/upkeep.h"
 

@@ -9,7 +9,7 @@
 #include "core/server/api/api.h"
 #include "core/server/broker/broker.h"
 #include "core/server/broker/dir_probe.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 
 struct retry {
     struct node_job job;                   // tests the directories

@@ -9,7 +9,7 @@
 #include "core/server/broker/broker.h"
 #include "core/server/partition/partition_query.h"
 #include "core/server/upkeep/replica_check.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "core/server/upkeep/scrubber.h"
 #include "core/server/upkeep/upkeep.h"
 

@@ -7,7 +7,7 @@
 #include "core/metadata/image.h"
 #include "core/metadata/metadata_version.h"
 #include "core/server/broker/broker.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 
 #define KEY "cordoned.log.dirs"
 #define OPERATION_SET 0

@@ -26,7 +26,7 @@
 #include "core/security/authorize.h"
 #include "core/server/broker/data_plane.h"
 #include "core/server/partition/partition_isr.h"
-#include "core/server/replicas/replica_retention.h"
+#include "core/server/replica_manager/replica_retention.h"
 #include "core/server/api/api.h"
 #include "core/server/api/data/fetch_metadata.h"
 #include "core/server/liveness/failure_detector.h"

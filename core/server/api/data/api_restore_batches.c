@@ -7,14 +7,14 @@
 #include "core/metadata/backup_restores.h"
 #include "core/protocol/gen/restore_batches_request.h"
 #include "core/protocol/gen/restore_batches_response.h"
-#include "core/replica/mirror/mirror_rules.h"
+#include "core/replica_rules/mirror/mirror_rules.h"
 #include "core/security/authorize.h"
 #include "core/server/api/api.h"
 #include "core/server/broker/broker.h"
 #include "core/server/broker/preload.h"
 #include "core/server/partition/mirror/partition_mirror.h"
 #include "core/server/partition/partition_query.h"
-#include "core/server/replicas/copy_room.h"
+#include "core/server/replica_manager/copy_room.h"
 #include "storage/dir/log_dir.h"
 
 #define OFFSET_MAX (INT64_MAX - 2 * (int64_t)INT32_MAX) // a batch that starts here cannot overflow

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The fetches of a distant follower that wait behind the one that is being served
-// (core/replica/fetch_pipeline.h).
+// (core/replica_rules/fetch_pipeline.h).
 //
 // They share its session, which stays in use until the last one is answered. A fetch has *arrived* until the
 // session has taken in what it says, which waits only while the served fetch cannot give up its slots. From

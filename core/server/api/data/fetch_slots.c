@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // The partitions that one fetch reads: those left over from the last fetch, named in the request or changed.
 #include "core/base/mem.h"
-#include "core/replica/follower.h"
+#include "core/replica_rules/follower.h"
 #include "core/security/authorize.h"
 #include "core/server/api/data/fetch_op.h"
 #include "core/server/api/data/leader_hints.h"
 #include "core/server/api/data/nearest_replica.h"
 #include "core/server/broker/broker.h"
 #include "core/server/broker/data_plane.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 
 #define SLOTS_AT_FIRST 16 // most fetches of a session touch few partitions
 

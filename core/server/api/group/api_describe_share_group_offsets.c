@@ -7,7 +7,7 @@
 #include "core/metadata/image.h"
 #include "core/protocol/gen/describe_share_group_offsets_request.h"
 #include "core/server/api/group/share_group_api.h"
-#include "core/server/share/end_offsets.h"
+#include "core/server/coordinator/end_offsets.h"
 #include "core/server/share/state_client.h"
 
 #define LAG_FROM 1        // version

@@ -4,7 +4,7 @@
 #include "core/protocol/gen/offset_fetch_request.h"
 #include "core/protocol/gen/offset_fetch_response.h"
 #include "core/server/api/group/group_api.h"
-#include "core/server/share/lost_offsets.h"
+#include "core/server/coordinator/lost_offsets.h"
 
 #define GROUP_ERROR_FROM 2 // version 1 has errors per partition only
 #define BATCHED_FROM 8

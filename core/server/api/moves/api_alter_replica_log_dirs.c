@@ -9,7 +9,7 @@
 #include "core/server/api/api.h"
 #include "core/server/broker/broker.h"
 #include "core/server/upkeep/log_mover.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 
 typedef struct kp_alter_replica_log_dirs_request_alter_replica_log_dir_topic topic_request;
 typedef struct kp_alter_replica_log_dirs_response_alter_replica_log_dir_topic_result topic_result;

@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 #include "core/base/mem.h"
-#include "core/replica/mirror/mirror_rules.h"
+#include "core/replica_rules/mirror/mirror_rules.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/mirror/partition_mirror_priv.h"
 #include "core/server/partition/tier/partition_tier.h"

@@ -4,8 +4,8 @@
 #define KRAFT_SERVER_PARTITION_MIRROR_H
 
 #include "core/metadata/mirror/mirrors.h"
-#include "core/replica/restrictions.h"
-#include "core/replica/truncation.h"
+#include "core/replica_rules/restrictions.h"
+#include "core/replica_rules/truncation.h"
 #include "core/server/partition/partition.h"
 
 #define MIRROR_TRANSACTIONS_MAX 32 // that a status lists

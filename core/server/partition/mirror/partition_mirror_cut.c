@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The cut of a mirrored log: what a failback, a discard or a recopy sets aside before mirroring goes on.
 #include "core/base/mem.h"
-#include "core/replica/mirror/mirror_rules.h"
+#include "core/replica_rules/mirror/mirror_rules.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/mirror/partition_mirror_priv.h"
 #include "core/server/partition/tier/partition_tier.h"

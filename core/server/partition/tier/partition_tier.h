@@ -10,7 +10,7 @@
 #define KRAFT_SERVER_PARTITION_TIER_H
 
 #include "core/protocol/remote_head.h"
-#include "core/replica/tier/remote_fit.h"
+#include "core/replica_rules/tier/remote_fit.h"
 #include "core/server/partition/partition_priv.h"
 
 // What the cut of a failback asks of the tier's task (core/server/tier/tier_cut.c).

@@ -23,7 +23,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/tier/partition_tier.h"
 #include "core/server/partition/tier/remote_objects.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "storage/log/tier/log_prefix.h"
 #include "storage/tier/producer_replay.h"
 

@@ -8,7 +8,7 @@
 #include "core/server/broker/broker.h"
 #include "core/server/partition/tier/partition_tier.h"
 #include "core/server/partition/tier/partition_tier_resync.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "core/server/upkeep/tier/local_retention.h"
 #include "core/server/upkeep/upkeep.h"
 

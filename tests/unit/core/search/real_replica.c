@@ -7,10 +7,10 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/metadata/min_isr.h"
-#include "core/replica/divergence.h"
-#include "core/replica/fetch_pipeline.h"
-#include "core/replica/truncation.h"
-#include "core/replica/partition_state.h"
+#include "core/replica_rules/divergence.h"
+#include "core/replica_rules/fetch_pipeline.h"
+#include "core/replica_rules/truncation.h"
+#include "core/replica_rules/partition_state.h"
 
 #define NOW_MS 1
 #define LATER_MS 10000000 // by then the high watermark has stopped waiting for followers outside the ISR

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Runs the real deciders of core/replica on one replica of a state, in the order in which the server does.
+// Runs the real deciders of core/replica_rules on one replica of a state, in the order in which the server
+// does.
 #ifndef KRAFT_TEST_SEARCH_REAL_REPLICA_H
 #define KRAFT_TEST_SEARCH_REAL_REPLICA_H
 

@@ -21,7 +21,7 @@
 #include "core/record/builder.h"
 #include "core/server/broker/data_plane.h"
 #include "core/server/coordinator/txn_service.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "core/server/upkeep/upkeep.h"
 #include "storage/journal/log_journal.h"
 #include "tests/unit/core/server/broker_fixture.h"

@@ -16,7 +16,7 @@
 #include "core/protocol/gen/produce_response.h"
 #include "core/record/builder.h"
 #include "core/server/partition/partition.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "tests/unit/core/server/node_fixture.h"
 
 #define LONG_MS 30000

@@ -13,7 +13,7 @@
 #include "core/record/batch.h"
 #include "core/record/builder.h"
 #include "core/record/marker.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "core/server/share/dead_letters.h"
 #include "core/server/share/share_leader.h"
 #include "core/server/share/state_client.h"

@@ -21,7 +21,7 @@
 #include "core/protocol/gen/apis.h"
 #include "core/record/batch.h"
 #include "core/server/broker/data_plane.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "tests/unit/core/server/broker_fixture.h"
 #include "tests/unit/test_group.h"
 

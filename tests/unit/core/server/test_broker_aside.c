@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "core/protocol/gen/errors.h"
-#include "core/server/replicas/replica_aside.h"
+#include "core/server/replica_manager/replica_aside.h"
 #include "storage/layout.h"
 #include "storage/small_file.h"
 #include "tests/sim/disk/vfs_faulty.h"

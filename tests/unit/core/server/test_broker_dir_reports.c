@@ -7,7 +7,7 @@
 #include <cmocka.h>
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_priv.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "core/server/scheduler/scheduler.h"
 #include "storage/dir/log_dir_losses.h"
 #include "tests/unit/core/server/broker_fixture.h"

@@ -10,7 +10,7 @@
 #include "core/base/mem.h"
 #include "core/metadata/image_priv.h"
 #include "core/server/coordinator/shared_deltas.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "tests/unit/core/server/broker_fixture.h"
 #include "tests/unit/test_group.h"
 

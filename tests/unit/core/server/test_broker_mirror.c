@@ -9,7 +9,7 @@
 #include "core/metadata/private_state.h"
 #include "core/protocol/gen/errors.h"
 #include "core/server/partition/mirror/partition_mirror.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "tests/sim/world/world_priv.h"
 #include "tests/unit/core/server/broker_fixture.h"
 #include "tests/unit/test_group.h"

@@ -11,7 +11,7 @@
 #include "core/protocol/gen/fetch_response.h"
 #include "core/protocol/gen/produce_response.h"
 #include "core/record/builder.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "storage/layout.h"
 #include "tests/unit/core/server/broker_fixture.h"
 #include "tests/unit/test_group.h"

@@ -4,7 +4,7 @@
 #include "core/protocol/gen/alter_partition_reassignments_response.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "core/protocol/gen/incremental_alter_configs_response.h"
-#include "core/server/replication/fetcher.h"
+#include "core/server/fetcher/fetcher.h"
 #include "tests/unit/core/server/replicated_topics.h"
 #include "tests/unit/test_group.h"
 

@@ -17,7 +17,7 @@
 #include "core/protocol/gen/init_producer_id_request.h"
 #include "core/protocol/gen/init_producer_id_response.h"
 #include "core/server/partition/partition_query.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "tests/unit/core/locked.h"
 #include "tests/unit/core/server/broker_fixture.h"
 #include "tests/unit/test_group.h"

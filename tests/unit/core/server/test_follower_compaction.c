@@ -15,7 +15,7 @@
 #include "core/record/builder.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "storage/compaction/compaction.h"
 #include "tests/unit/core/server/node_fixture.h"
 #include "tests/unit/test_group.h"

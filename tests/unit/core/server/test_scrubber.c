@@ -11,7 +11,7 @@
 #include "core/protocol/gen/verify_replicas_response.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "core/server/upkeep/scrubber.h"
 #include "core/server/upkeep/upkeep.h"
 #include "tests/sim/log/log_calls.h"

@@ -13,7 +13,7 @@
 #include "core/protocol/gen/apis.h"
 #include "core/server/partition/partition.h"
 #include "core/server/partition/partition_priv.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "core/server/share/state_client.h"
 #include "tests/unit/core/server/node_fixture.h"
 #include "tests/unit/test_group.h"

@@ -12,7 +12,7 @@
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/describe_tier_request.h"
 #include "core/protocol/gen/describe_tier_response.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/server/tier_fixture.h"
 #include "tests/unit/test_group.h"

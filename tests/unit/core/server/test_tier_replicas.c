@@ -16,7 +16,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_query.h"
 #include "core/server/partition/tier/partition_tier.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "storage/log/log_purge.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/locked.h"

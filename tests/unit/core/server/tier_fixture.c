@@ -24,7 +24,7 @@
 #include "core/protocol/gen/write_txn_markers_response.h"
 #include "core/record/builder.h"
 #include "core/server/partition/partition_priv.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "storage/tier/head_copy.h"
 #include "tests/unit/core/locked.h"
 #include "tests/unit/core/server/tier_fixture.h"

@@ -10,7 +10,7 @@
 #include "core/protocol/gen/fetch_request.h"
 #include "core/protocol/gen/fetch_response.h"
 #include "core/record/batch.h"
-#include "core/server/replicas/replica_internal.h"
+#include "core/server/replica_manager/replica_internal.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/server/tier_fixture.h"
 

@@ -10,7 +10,7 @@
 #include "core/security/authorize.h"
 #include "core/server/broker/broker.h"
 #include "core/server/partition/partition_query.h"
-#include "core/server/replicas/undo/replica_removed.h"
+#include "core/server/replica_manager/undo/replica_removed.h"
 
 #define WAIT_MS_MAX 1000
 
