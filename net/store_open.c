@@ -6,8 +6,8 @@
 
 #include "net/http_session.h"
 #include "net/s3/s3_store.h"
-#include "storage/tier/directory_store.h"
-#include "storage/tier/store_impl.h"
+#include "storage/store/directory_store.h"
+#include "storage/store/store_impl.h"
 #include "storage/vfs.h"
 
 static struct object_store *open_directory(const struct store_config *c, node_id owner, struct arena *arena)

@@ -4,7 +4,7 @@
 #define KRAFT_NET_STORE_OPEN_H
 
 #include "core/config/values.h"
-#include "storage/tier/store.h"
+#include "storage/store/store.h"
 
 #define STORE_OWNER_TOOL (-1)
 

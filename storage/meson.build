@@ -18,6 +18,7 @@ subdir('journal')
 subdir('repair')
 subdir('convert')
 subdir('compaction')
+subdir('store')
 subdir('tier')
 
 storage_lib = static_library('storage', storage_sources, include_directories: root_inc, dependencies: [base_dep, protocol_dep, record_dep])

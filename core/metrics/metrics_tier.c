@@ -5,7 +5,7 @@
 #include "core/server/health/tier_report.h"
 #include "core/server/tier/cache/remote_cache.h"
 #include "core/server/tier/tier_figures.h"
-#include "storage/tier/store_stats.h"
+#include "storage/store/store_stats.h"
 
 #define REMOTE "kafka_server_brokertopicmetrics_remote"
 

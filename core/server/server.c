@@ -31,7 +31,7 @@
 #include "raft/kafka_quorum.h"
 #include "storage/dir/log_dir.h"
 #include "storage/dir/log_foreign.h"
-#include "storage/tier/store.h"
+#include "storage/store/store.h"
 #include "core/security/used_rights.h"
 #include "core/server/controller_client/listener_check.h"
 

@@ -4,7 +4,7 @@
 #define KRAFT_NET_S3_S3_REQUEST_H
 
 #include "net/s3/credentials.h"
-#include "storage/tier/store_impl.h"
+#include "storage/store/store_impl.h"
 
 #define S3_IDLE_SESSIONS_MAX 512 // each keeps a connection open; a restore uses as many at once
 

@@ -4,7 +4,7 @@
 #define KRAFT_NET_S3_S3_STORE_H
 
 #include "core/config/store_config.h"
-#include "storage/tier/store.h"
+#include "storage/store/store.h"
 
 // Sends nothing and loads no library. Takes over `arena`, which holds the texts of `config`.
 struct object_store *s3_store_open(const struct store_config *config, struct arena *arena);

@@ -8,7 +8,7 @@
 
 #include "core/base/arena.h"
 #include "storage/tier/keys.h"
-#include "storage/tier/store.h"
+#include "storage/store/store.h"
 
 struct remote_head_copy {
     struct remote_head head;  // as committed

@@ -3,10 +3,8 @@ storage_sources += files(
   'cache_file.c',
   'cached_chunk.c',
   'catalog.c',
-  'directory_store.c',
   'envelope.c',
   'footer.c',
-  'guarded_store.c',
   'keys.c',
   'manifest.c',
   'head_copy.c',
@@ -15,6 +13,5 @@ storage_sources += files(
   'segment_download.c',
   'segment_upload.c',
   'span.c',
-  'store.c',
   'store_check.c',
 )

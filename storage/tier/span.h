@@ -9,7 +9,7 @@
 
 #include "storage/format/txn_index.h"
 #include "storage/tier/keys.h"
-#include "storage/tier/store.h"
+#include "storage/store/store.h"
 
 enum span_kind { SPAN_MANIFEST, SPAN_PAGE, SPAN_SEGMENT, SPAN_CHUNK };
 

@@ -3,7 +3,7 @@
 #ifndef KRAFT_STORAGE_TIER_STORE_CHECK_H
 #define KRAFT_STORAGE_TIER_STORE_CHECK_H
 
-#include "storage/tier/store.h"
+#include "storage/store/store.h"
 
 // Called after each step; `problem` is NULL if it passed.
 typedef void store_check_cb(void *data, const char *step, const char *problem);

@@ -6,7 +6,7 @@
 #include <time.h>
 
 #include "core/record/builder.h"
-#include "storage/tier/directory_store.h"
+#include "storage/store/directory_store.h"
 #include "storage/tier/head_copy.h"
 #include "storage/vfs.h"
 #include "tests/unit/core/server/remote_log_builder.h"

@@ -5,7 +5,7 @@
 
 #include "core/base/logline.h"
 #include "core/config/server_config.h"
-#include "storage/tier/store.h"
+#include "storage/store/store.h"
 
 // *out is NULL unless the node is a broker with tiered storage turned on and a store configured. ERR_INVALID.
 int tiering_open_store(const struct server_config *config, struct log_sink *log, struct object_store **out,

@@ -25,7 +25,7 @@ def core(*names):
 
 # One layer: a log syncs through the journal of its directory and sets records aside there, and each of those reads or fills logs.
 LOG_LAYER = ['storage/log', 'storage/dir', 'storage/aside', 'storage/undo', 'storage/journal']
-STORAGE = ['storage', 'storage/format', *LOG_LAYER, 'storage/repair', 'storage/convert', 'storage/compaction', 'storage/tier']
+STORAGE = ['storage', 'storage/format', *LOG_LAYER, 'storage/repair', 'storage/convert', 'storage/compaction', 'storage/store', 'storage/tier']
 
 # room -> (rooms of ours it may include, third-party headers it may include)
 ROOMS = {
@@ -46,7 +46,7 @@ ROOMS = {
     'core/share': (core('controller', 'shard', *DECIDERS), []),
     'core/group': (core('controller', 'share', 'shard', *DECIDERS), ['pcre2.h']),
     'core/txn': (core('controller', 'shard', *DECIDERS), []),
-    'net': (['storage', 'storage/tier'] + core('record', 'config', 'decode', 'security', 'base'), ['uv.h', 'openssl/', 'microhttpd.h']),
+    'net': (['storage', 'storage/store'] + core('record', 'config', 'decode', 'security', 'base'), ['uv.h', 'openssl/', 'microhttpd.h']),
     'raft': (STORAGE + core('metadata', 'protocol', 'record', 'config', 'base'), ['raft.h']),
 }
 # Each folder of storage and of core/server includes only those before it. The folders of core/server/api do not
@@ -118,7 +118,7 @@ RAW_READS = {
         'storage/undo/kept_list.c', 'storage/undo/kept_segments.c',  # one time, for the age of what is a log no more
         'storage/tier/segment_upload.c',  # compares what it reads with the checksums of a verified pass
         'storage/log/segment.c', 'storage/small_file.c', 'storage/format/mark.c', 'storage/vfs_watch.c',  # other files
-        'storage/log/log_sync_point.c', 'storage/tier/directory_store.c'},
+        'storage/log/log_sync_point.c', 'storage/store/directory_store.c'},
 }
 # Words that no identifier of the product may have, each with the word to use. The glossary has one word for each thing.
 RETIRED_WORDS = {'errand': 'call', 'doom': 'pending deletion', 'handicap': 'election penalty', 'fitness': 'election penalty',

@@ -5,7 +5,7 @@
 #include "core/base/mem.h"
 #include "core/metadata/tier_heads.h"
 #include "core/server/broker/broker.h"
-#include "storage/tier/guarded_store.h"
+#include "storage/store/guarded_store.h"
 #include "storage/tier/keys.h"
 
 #define OBJECT_TEXT "This object identifies the store of a Kraft cluster. Copy it with the others.\n"

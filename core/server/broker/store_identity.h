@@ -10,7 +10,7 @@
 #ifndef KRAFT_SERVER_STORE_IDENTITY_H
 #define KRAFT_SERVER_STORE_IDENTITY_H
 
-#include "storage/tier/store.h"
+#include "storage/store/store.h"
 
 struct broker;
 struct store_identity;

@@ -15,7 +15,7 @@
 #include "core/server/tier/tier_figures.h"
 #include "core/server/upkeep/tier/tier_resyncer.h"
 #include "core/server/upkeep/upkeep.h"
-#include "storage/tier/store_stats.h"
+#include "storage/store/store_stats.h"
 
 #define ERROR_TEXTS_MAX 200 // in an outage, every partition has much the same one
 

@@ -14,8 +14,8 @@
 #include "core/base/hash.h"
 #include "core/base/mem.h"
 #include "core/metadata/tier_heads.h"
-#include "storage/tier/directory_store.h"
-#include "storage/tier/store_impl.h"
+#include "storage/store/directory_store.h"
+#include "storage/store/store_impl.h"
 #include "tests/sim/cluster/cluster_priv.h"
 #include "tests/sim/plan/plan_random.h"
 

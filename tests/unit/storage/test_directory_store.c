@@ -7,8 +7,8 @@
 #include <cmocka.h>
 
 #include "core/base/mem.h"
-#include "storage/tier/directory_store.h"
-#include "storage/tier/store_stats.h"
+#include "storage/store/directory_store.h"
+#include "storage/store/store_stats.h"
 #include "storage/small_file.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/test_group.h"

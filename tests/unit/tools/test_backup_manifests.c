@@ -8,7 +8,7 @@
 
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
-#include "storage/tier/directory_store.h"
+#include "storage/store/directory_store.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/test_group.h"
 #include "tools/kraft-admin/backup/snapshot.h"

@@ -9,7 +9,7 @@
 #include <jansson.h>
 
 #include "core/base/types.h"
-#include "storage/tier/store.h"
+#include "storage/store/store.h"
 
 #define LOCATION_JSON_BYTES_MAX ((size_t)256 << 20) // about five million files of a topic
 #define LOCATION_SEAL_BYTES 23

@@ -4,7 +4,7 @@
 
 #include "core/base/backoff.h"
 #include "core/base/mem.h"
-#include "storage/tier/store_impl.h"
+#include "storage/store/store_impl.h"
 #include "tools/client/kclient.h"
 #include "tools/kraft-admin/text/units.h"
 

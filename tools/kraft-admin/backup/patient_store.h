@@ -3,7 +3,7 @@
 #ifndef KRAFT_TOOLS_ADMIN_PATIENT_STORE_H
 #define KRAFT_TOOLS_ADMIN_PATIENT_STORE_H
 
-#include "storage/tier/store.h"
+#include "storage/store/store.h"
 
 // Takes over `inner`, and repeats each call that may yet succeed until it has failed for `timeout_ms`. After
 // that all calls fail at once. A listing may report an entry twice. No key may be put with different bodies.

@@ -17,7 +17,7 @@
 #include "core/server/share/dead_letters.h"
 #include "core/server/share/share_leader.h"
 #include "core/server/share/state_client.h"
-#include "storage/tier/directory_store.h"
+#include "storage/store/directory_store.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/server/share_fixture.h"
 

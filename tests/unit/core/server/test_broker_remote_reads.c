@@ -19,7 +19,7 @@
 #include "core/server/tier/cache/remote_cache.h"
 #include "core/server/tier/cache/remote_cache_priv.h"
 #include "storage/tier/catalog.h"
-#include "storage/tier/directory_store.h"
+#include "storage/store/directory_store.h"
 #include "storage/tier/cache_file.h"
 #include "tests/unit/core/server/broker_fixture.h"
 #include "tests/unit/core/server/remote_log_builder.h"

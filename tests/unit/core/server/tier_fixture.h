@@ -5,7 +5,7 @@
 
 #include "core/server/tier/tier_figures.h"
 #include "storage/tier/footer.h"
-#include "storage/tier/store_impl.h"
+#include "storage/store/store_impl.h"
 #include "tests/unit/core/server/node_fixture.h"
 
 #define BUCKET_OBJECTS_MAX 4096

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // An object store that first makes sure that the store behind it is the right one.
-#ifndef KRAFT_STORAGE_TIER_GUARDED_STORE_H
-#define KRAFT_STORAGE_TIER_GUARDED_STORE_H
+#ifndef KRAFT_STORAGE_GUARDED_STORE_H
+#define KRAFT_STORAGE_GUARDED_STORE_H
 
-#include "storage/tier/store.h"
+#include "storage/store/store.h"
 
 // Returns 0 if the store may be used, and never ERR_NOTFOUND. It runs before each put (`writes`), delete and
 // listing, and before a get reports a missing object. Any thread; it may call the inner store.

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // What an object store has done since it was opened, for metrics and status reports.
-#ifndef KRAFT_STORAGE_TIER_STORE_STATS_H
-#define KRAFT_STORAGE_TIER_STORE_STATS_H
+#ifndef KRAFT_STORAGE_STORE_STATS_H
+#define KRAFT_STORAGE_STORE_STATS_H
 
-#include "storage/tier/store.h"
+#include "storage/store/store.h"
 
 #define STORE_FAILING_MS 120000 // an error counts as current for this long, unless a like call succeeds
 

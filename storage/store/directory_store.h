@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // An object store in a plain directory that all brokers share: one file per object.
-#ifndef KRAFT_STORAGE_TIER_DIRECTORY_STORE_H
-#define KRAFT_STORAGE_TIER_DIRECTORY_STORE_H
+#ifndef KRAFT_STORAGE_DIRECTORY_STORE_H
+#define KRAFT_STORAGE_DIRECTORY_STORE_H
 
-#include "storage/tier/store.h"
+#include "storage/store/store.h"
 
 struct vfs;
 

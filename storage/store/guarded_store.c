@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Passes calls on to the inner store's implementation, so that each is described and counted once.
-#include "storage/tier/guarded_store.h"
+#include "storage/store/guarded_store.h"
 
 #include "core/base/mem.h"
-#include "storage/tier/store_impl.h"
+#include "storage/store/store_impl.h"
 
 struct guarded_store {
     struct object_store store; // first, so that pointers convert

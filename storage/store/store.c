@@ -3,7 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
-#include "storage/tier/store_impl.h"
+#include "storage/store/store_impl.h"
 
 // One call in progress.
 struct operation {

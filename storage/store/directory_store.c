@@ -2,14 +2,14 @@
 // The directory store. A put writes and syncs a staged file, renames it to its key and syncs every directory
 // above it. A delete also removes directories that it leaves empty, so a put may have to create its own
 // twice. Any number of nodes and tools may use the directory at once.
-#include "storage/tier/directory_store.h"
+#include "storage/store/directory_store.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "core/base/mem.h"
 #include "core/base/path.h"
-#include "storage/tier/store_impl.h"
+#include "storage/store/store_impl.h"
 #include "storage/vfs.h"
 
 #define COPY_BYTES ((size_t)1 << 20)

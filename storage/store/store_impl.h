@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // What an implementation of the object store provides. store.c checks keys and keeps the statistics.
-#ifndef KRAFT_STORAGE_TIER_STORE_IMPL_H
-#define KRAFT_STORAGE_TIER_STORE_IMPL_H
+#ifndef KRAFT_STORAGE_STORE_IMPL_H
+#define KRAFT_STORAGE_STORE_IMPL_H
 
 #include "core/base/mutex.h"
-#include "storage/tier/store.h"
-#include "storage/tier/store_stats.h"
+#include "storage/store/store.h"
+#include "storage/store/store_stats.h"
 
 // As the functions of store.h, but keys are valid and `call` and `msg` are never NULL.
 struct store_ops {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The object store of tiered storage, as its users see it: put, get, list and delete.
+// The object store of tiered storage and backups, as its users see it: put, get, list and delete.
 //
 // Every call blocks, so make it on a pool. Any number of threads may use one store at once. A call repeats
 // brief failures a few times by itself; after an error the caller backs off.
@@ -16,8 +16,8 @@
 //   ERR_AGAIN, ERR_TIMEOUT, ERR_IO, ERR_NOSPACE    the store is overloaded, slow, unreachable or full
 //   ERR_LOGIN, ERR_STATE, ERR_UNSUPPORTED          the operator must act: credentials, bucket, a library
 // A put or delete that failed may still take effect, even much later.
-#ifndef KRAFT_STORAGE_TIER_STORE_H
-#define KRAFT_STORAGE_TIER_STORE_H
+#ifndef KRAFT_STORAGE_STORE_H
+#define KRAFT_STORAGE_STORE_H
 
 #include <stdatomic.h>
 
