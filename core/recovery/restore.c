@@ -16,7 +16,7 @@
 #include "core/metadata/tier_heads.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/kraft_tags.h"
-#include "core/recovery/restored_drills.h"
+#include "core/recovery/mirror/restored_drills.h"
 #include "core/recovery/undo/restored_events.h"
 
 // A log on some broker's disk.

@@ -24,7 +24,7 @@
 #include "core/server/share/group_service.h"
 #include "core/server/share/share_leader.h"
 #include "core/server/share/state_service.h"
-#include "core/server/broker/store_identity.h"
+#include "core/server/broker/tier/store_identity.h"
 #include "core/server/mirror/mirror_service.h"
 #include "core/server/tier/tier.h"
 #include "raft/broker_copy.h"

@@ -11,5 +11,5 @@ server_sources += files(
   'partition_lookup.c',
   'preload.c',
   'replica_sample.c',
-  'store_identity.c',
+  'tier/store_identity.c',
 )

@@ -7,7 +7,7 @@
 #include "core/metadata/image.h"
 #include "core/metadata/tier_heads.h"
 #include "core/server/broker/replica_sample.h"
-#include "core/server/broker/store_identity.h"
+#include "core/server/broker/tier/store_identity.h"
 #include "core/server/partition/image_configs.h"
 #include "core/server/tier/cache/remote_cache.h"
 #include "core/server/replica_manager/replica_manager.h"

@@ -14,5 +14,5 @@ server_sources += files(
   'state_client.c',
   'state_service.c',
   'state_wire.c',
-  'trim_hold.c',
+  'undo/trim_hold.c',
 )

@@ -26,7 +26,7 @@
 #include "core/server/partition/partition_outages.h"
 #include "core/server/share/dead_letters.h"
 #include "core/server/share/share_partition_priv.h"
-#include "core/server/share/trim_hold.h"
+#include "core/server/share/undo/trim_hold.h"
 
 #define LINGER_US 30000000        // a share partition without sessions is unloaded after this long
 #define STUCK_LINGER_US 900000000 // health must still name a job that has crashed its worker

@@ -6,7 +6,7 @@
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/commit_remote_heads_request.h"
 #include "core/protocol/gen/commit_remote_heads_response.h"
-#include "core/server/broker/store_identity.h"
+#include "core/server/broker/tier/store_identity.h"
 
 #define COMMIT_TIMEOUT_MS 15000 // then the tasks report an error, and send the same proposals again
 

@@ -19,7 +19,7 @@
 #include "core/base/hash.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
-#include "core/server/broker/store_identity.h"
+#include "core/server/broker/tier/store_identity.h"
 #include "storage/tier/store_lease.h"
 
 #define SILENT_INTERVALS 5   // after which a process counts as stopped

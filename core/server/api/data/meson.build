@@ -6,7 +6,6 @@ server_sources += files(
   'api_list_offsets.c',
   'api_offset_for_leader_epoch.c',
   'api_produce.c',
-  'api_restore_batches.c',
   'fetch_metadata.c',
   'fetch_queue.c',
   'fetch_reply.c',
@@ -16,5 +15,6 @@ server_sources += files(
   'produce_election.c',
   'produce_hold.c',
   'produce_validate.c',
+  'backup/api_restore_batches.c',
   'undo/trim_reports.c',
 )

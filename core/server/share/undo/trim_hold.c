@@ -3,7 +3,7 @@
 // reads the stored start offset for the undo. If the new start were stored first, the undo would take those
 // records for finished. So the write waits until the event has the group's position, or for
 // POSITIONS_HOLD_MS. Ordinary retention has no event, and delays nothing.
-#include "core/server/share/trim_hold.h"
+#include "core/server/share/undo/trim_hold.h"
 
 #include "core/controller/undo/positions.h"
 #include "core/controller/undo/removal.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Rewrites the rows of a drill as those of a forced promotion at the same forks.
-#include "core/recovery/restored_drills.h"
+#include "core/recovery/mirror/restored_drills.h"
 
 #include "core/metadata/mirror/mirrors.h"
 

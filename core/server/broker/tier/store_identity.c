@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The guard of a broker's object store.
-#include "core/server/broker/store_identity.h"
+#include "core/server/broker/tier/store_identity.h"
 
 #include "core/base/mem.h"
 #include "core/metadata/tier_heads.h"
