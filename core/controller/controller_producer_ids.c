@@ -7,7 +7,7 @@
 
 #include "core/controller/controller_priv.h"
 #include "core/metadata/mirror/mirrors.h"
-#include "core/metadata/mirror/producer_range.h"
+#include "core/metadata/producer_range.h"
 #include "core/protocol/gen/allocate_producer_ids_request.h"
 #include "core/protocol/gen/allocate_producer_ids_response.h"
 

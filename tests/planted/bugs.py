@@ -468,7 +468,7 @@ BUGS = [
         'tests/unit/core/controller/test_controller promises'),
     Bug('fence-ends-no-wait-for-logs', 'core/controller/controller_heartbeat.c', 'log_surveys_wake_at(&c->sessions->surveys, c->now);', ';',
         'tests/unit/core/controller/test_controller promises'),
-    Bug('replay-of-what-the-leader-has', 'core/recovery/undo/replay_offers.c', 'higher(fork, s->first)', 's->first',
+    Bug('replay-of-what-the-leader-has', 'core/recovery/replay_offers.c', 'higher(fork, s->first)', 's->first',
         'tests/unit/core/recovery/test_recovery replay_offers'),
     Bug('empty-log-does-not-promise', 'storage/dir/log_synced.c', 'return !entry->claimed && entry->found.flag', 'return false', SYNC_NOTES),
     Bug('truncation-not-voided', 'storage/log/log_truncate.c', 'return rc ? rc : log_journal__invalidate(log, msg);', 'return rc;', JOURNAL_TESTS),

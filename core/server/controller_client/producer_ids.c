@@ -4,7 +4,7 @@
 
 #include "core/base/list.h"
 #include "core/base/mem.h"
-#include "core/metadata/mirror/producer_range.h"
+#include "core/metadata/producer_range.h"
 #include "core/protocol/gen/allocate_producer_ids_request.h"
 #include "core/protocol/gen/allocate_producer_ids_response.h"
 #include "core/protocol/gen/apis.h"

@@ -18,7 +18,7 @@ void producer_ids_prefetch(struct producer_ids *p);
 // Gives out no more ids of the blocks that it has or has asked for.
 void producer_ids_discard(struct producer_ids *p);
 // The same if the cluster's next id is in another range than at the last call
-// (core/metadata/mirror/producer_range.h).
+// (core/metadata/producer_range.h).
 void producer_ids_follow(struct producer_ids *p, int64_t next);
 // broker_ops.next_producer_id. Any thread; `done` on `loop`, in a later turn.
 void producer_ids_next(struct producer_ids *p, struct node_loop *loop, void *data,

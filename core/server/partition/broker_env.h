@@ -156,7 +156,7 @@ struct broker_env {
     struct log_tails tails;
     struct damage_counts damage;
     _Atomic leader_epoch generation; // of the metadata (core/recovery/generation.h)
-    atomic_bool has_own_ids;  // the cluster has left the shared ones (core/metadata/mirror/producer_range.h)
+    atomic_bool has_own_ids;         // the cluster has left the shared ones (core/metadata/producer_range.h)
     atomic_bool bounds_moved; // a leader's log start or high watermark has, since the failure detector looked
     atomic_bool aside_changed;     // cutoff files or strays have changed since their last review began
     _Atomic int64_t aside_dropped; // bytes of them that were evicted or not kept

@@ -3,7 +3,7 @@
 #include "core/server/partition/partition_retry.h"
 
 #include "core/base/mem.h"
-#include "core/metadata/mirror/producer_range.h"
+#include "core/metadata/producer_range.h"
 #include "core/record/batch.h"
 #include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_priv.h"

@@ -8,7 +8,7 @@
 #include "core/controller/moves/plan_store.h"
 #include "core/metadata/cluster_defaults.h"
 #include "core/metadata/min_isr.h"
-#include "core/metadata/mirror/producer_range.h"
+#include "core/metadata/producer_range.h"
 #include "core/metadata/tier_heads.h"
 #include "core/metadata/topic_name.h"
 #include "core/server/partition/partition_give_up.h"

@@ -8,7 +8,7 @@
 #include "core/base/hmap.h"
 #include "core/base/mem.h"
 #include "core/metadata/image.h"
-#include "core/metadata/mirror/producer_range.h"
+#include "core/metadata/producer_range.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/check/reference.h"

@@ -17,7 +17,7 @@
 // clients: when its site becomes writable, one takes over the id, the epochs and the sequences of the other.
 #include <stdio.h>
 #include <stdlib.h>
-#include "core/metadata/mirror/producer_range.h"
+#include "core/metadata/producer_range.h"
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/gen/init_producer_id_request.h"
 #include "core/protocol/gen/init_producer_id_response.h"

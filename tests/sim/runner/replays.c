@@ -5,7 +5,7 @@
 // It reads the disks by itself, and shares only the choice of the offers with kraft-admin.
 #include <stdlib.h>
 #include "core/record/batch.h"
-#include "core/recovery/undo/replay_offers.h"
+#include "core/recovery/replay_offers.h"
 #include "tests/sim/check/disk_log.h"
 #include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/cluster/format.h"

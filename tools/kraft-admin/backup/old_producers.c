@@ -4,7 +4,7 @@
 //
 // The cluster may have given out the same ids already. A log that knew them would fence the new producers, or
 // drop their batches as duplicates. So the batches get ids that no cluster gives out.
-#include "core/metadata/mirror/producer_range.h"
+#include "core/metadata/producer_range.h"
 #include "core/protocol/gen/describe_producers_request.h"
 #include "core/protocol/gen/describe_producers_response.h"
 #include "core/record/builder.h"

@@ -16,9 +16,11 @@
 #include "core/protocol/gen/manage_set_aside_response.h"
 #include "core/protocol/gen/offset_for_leader_epoch_request.h"
 #include "core/protocol/gen/offset_for_leader_epoch_response.h"
-#include "core/recovery/undo/entries.h"
-#include "core/recovery/undo/replay_offers.h"
+#include "core/recovery/replay_offers.h"
 #include "tools/kraft-admin/session/asking.h"
+
+typedef struct kp_manage_set_aside_response_set_aside_dir aside_dir;
+typedef struct kp_manage_set_aside_response_set_aside_item aside_item;
 
 #define EARLIEST_TIMESTAMP (-2) // of ListOffsets
 

@@ -11,7 +11,7 @@
 #include "core/controller/controller_producer_ids.h"
 #include "core/metadata/mirror/copied.h"
 #include "core/metadata/mirror/mirrors.h"
-#include "core/metadata/mirror/producer_range.h"
+#include "core/metadata/producer_range.h"
 #include "core/protocol/gen/allocate_producer_ids_request.h"
 #include "core/protocol/gen/allocate_producer_ids_response.h"
 #include "core/protocol/gen/alter_mirror_request.h"

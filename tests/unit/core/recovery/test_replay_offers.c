@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <cmocka.h>
 
-#include "core/recovery/undo/replay_offers.h"
+#include "core/recovery/replay_offers.h"
 #include "tests/unit/test_group.h"
 
 #define LOST_AT 1000 // ms

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Finds what the leader lacks of each source, and then picks sources that cover those offsets once.
-#include "core/recovery/undo/replay_offers.h"
+#include "core/recovery/replay_offers.h"
 
 #include "core/base/mem.h"
 #include "core/recovery/founding.h"

@@ -3,8 +3,8 @@
 //
 // Apache Kafka and clusters without mirrors count from 0, and so share the lowest ids. Any other cluster
 // takes its ids from ranges that only it uses (core/controller/controller_producer_ids.c).
-#ifndef KRAFT_METADATA_MIRROR_PRODUCER_RANGE_H
-#define KRAFT_METADATA_MIRROR_PRODUCER_RANGE_H
+#ifndef KRAFT_METADATA_PRODUCER_RANGE_H
+#define KRAFT_METADATA_PRODUCER_RANGE_H
 
 #include <stdint.h>
 

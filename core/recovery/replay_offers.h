@@ -2,8 +2,8 @@
 // Which of the records that are set aside an operator should replay after a loss.
 //
 // An offer has only records that the partition lacks, and no record is in two offers.
-#ifndef KRAFT_RECOVERY_UNDO_REPLAY_OFFERS_H
-#define KRAFT_RECOVERY_UNDO_REPLAY_OFFERS_H
+#ifndef KRAFT_RECOVERY_REPLAY_OFFERS_H
+#define KRAFT_RECOVERY_REPLAY_OFFERS_H
 
 #include "core/controller/loss/losses.h"
 #include "storage/aside/log_aside.h"
