@@ -3,6 +3,7 @@
 #include "core/config/cleanup_change.h"
 
 #include "core/config/cutoff_limit.h"
+#include "core/config/cleanup_pause.h"
 #include "core/config/tier_config.h"
 #include "core/config/topic_config.h"
 

@@ -7,7 +7,6 @@
 
 #define TIER_ENABLE_KEY "remote.storage.enable"
 #define TIER_DELETE_KEY "remote.log.delete.on.disable"
-#define CLEANUP_PAUSED_KEY "kraft.log.cleanup.paused" // of brokers; covers both tiers
 
 struct config_chain;
 struct errmsg;

@@ -2,7 +2,7 @@
 // Compares the topics and configs of two images.
 #include "core/recovery/differences.h"
 
-#include "core/config/tier_config.h"
+#include "core/config/cleanup_pause.h"
 
 #define LINES_MAX 1000
 

@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "core/config/tier_config.h"
+#include "core/config/cleanup_pause.h"
 #include "core/metadata/private_state.h"
 #include "core/metadata/replay.h"
 #include "core/metadata/snapshot.h"

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "core/config/check.h"
-#include "core/config/tier_config.h"
+#include "core/config/cleanup_pause.h"
 #include "core/controller/moves/plan_store.h"
 #include "core/metadata/release.h"
 

@@ -2,7 +2,7 @@
 // Joins the figures of the store, the uploader, the read cache and the local logs.
 #include "core/server/health/tier_report.h"
 
-#include "core/config/tier_config.h"
+#include "core/config/cleanup_pause.h"
 #include "core/metadata/held_topics.h"
 #include "core/metadata/image.h"
 #include "core/metadata/tier_heads.h"

@@ -10,6 +10,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/mem.h"
+#include "core/config/cleanup_pause.h"
 #include "core/server/partition/image_configs.h"
 #include "storage/tier/footer.h"
 #include "storage/tier/head_copy.h"

@@ -7,7 +7,7 @@
 // more at the end must have been taken back by an operation that was asked for; and nothing is in it that
 // nobody asked for. Unknown outcomes may be in it or not.
 #include <stdlib.h>
-#include "core/config/tier_config.h"
+#include "core/config/cleanup_pause.h"
 #include "core/base/arena.h"
 #include "core/base/assert.h"
 #include "core/controller/autopilot/autopilot_state.h"

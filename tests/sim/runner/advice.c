@@ -3,7 +3,7 @@
 //
 // A problem without a row is one that passes when its fault ends. In other plans, the operator only comes
 // here at the end, for what the run has left behind.
-#include "core/config/tier_config.h"
+#include "core/config/cleanup_pause.h"
 #include "core/controller/autopilot/autopilot_state.h"
 #include "tests/sim/check/ledger.h"
 #include "tests/sim/cluster/replica.h"

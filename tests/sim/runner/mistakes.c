@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "core/base/assert.h"
-#include "core/config/tier_config.h"
+#include "core/config/cleanup_pause.h"
 #include "core/controller/autopilot/autopilot_state.h"
 #include "core/server/active/quorum_size.h"
 #include "tests/sim/runner/runner.h"

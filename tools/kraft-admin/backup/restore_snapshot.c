@@ -4,7 +4,7 @@
 // Nothing changes unless the files are there, and the cluster accepts every topic and has room for them. So a
 // restore into the wrong cluster revives no right, and leaves no topic in the way of a better attempt.
 #include "core/base/mem.h"
-#include "core/config/tier_config.h"
+#include "core/config/cleanup_pause.h"
 #include "tools/kraft-admin/backup/restore.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/session/names.h"

@@ -2,7 +2,7 @@
 // kraft-admin cleanup pause and cleanup resume: one dynamic config of all brokers.
 #include "tools/kraft-admin/session/admin.h"
 
-#include "core/config/tier_config.h"
+#include "core/config/cleanup_pause.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
 

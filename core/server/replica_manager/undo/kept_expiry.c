@@ -4,6 +4,7 @@
 // Routine trims are an application's retention. They keep as much as the log has had at its largest, so
 // the last trim stays whole.
 #include "core/base/mem.h"
+#include "core/config/cleanup_pause.h"
 #include "core/controller/undo/kept_topic.h"
 #include "core/controller/undo/removal.h"
 #include "core/server/partition/image_configs.h"

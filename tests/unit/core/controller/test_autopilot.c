@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The autopilot's decisions at their default times, with the real plan runner.
-#include "core/config/tier_config.h"
+#include "core/config/cleanup_pause.h"
 #include "core/controller/deleted_topics.h"
 #include "core/controller/loss/losses.h"
 #include "core/controller/loss/lost_logs.h"
