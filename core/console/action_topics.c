@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The actions that create, configure, empty and delete topics.
-#include "core/metadata/mirror/mirrors.h"
+#include "core/metadata/topic_copy.h"
 #include "core/metadata/protection.h"
 #include "core/metadata/topic_name.h"
 #include "core/console/action.h"
@@ -109,7 +109,7 @@ void action_empty_topic(struct action *a)
     if (!t)
         return;
     struct errmsg why;
-    if (mirror_explain_fixed(a->image, t, 0, &why)) {
+    if (topic_explain_fixed(a->image, t, 0, &why)) {
         action_refuse(a, 409, kafka_error_name(KE_POLICY_VIOLATION), "%s", why.text);
         return;
     }

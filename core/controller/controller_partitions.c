@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // CreatePartitions: more partitions for a topic, on the brokers that its striping has come to.
-#include "core/controller/mirror/controller_mirrors.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/moves/intent.h"
+#include "core/metadata/topic_copy.h"
 #include "core/protocol/gen/create_partitions_request.h"
 #include "core/protocol/gen/create_partitions_response.h"
 
@@ -83,6 +83,14 @@ struct refusal controller__grow_topic(struct controller *c, struct slice name, i
     return add_partitions(c, &(asked_topic){.name = name, .count = count, .assignments_count = -1}, records);
 }
 
+static struct refusal check_not_fixed(struct controller *c, const struct image_topic *t)
+{
+    struct errmsg why;
+    return topic_explain_fixed(c->image, t, 0, &why)
+               ? controller__refuse(c, KE_POLICY_VIOLATION, "%s", why.text)
+               : NO_REFUSAL;
+}
+
 void controller_create_partitions(struct controller *c, const struct kp_create_partitions_request *in,
                                   struct kp_create_partitions_response *out, struct record_list *records)
 {
@@ -109,7 +117,7 @@ void controller_create_partitions(struct controller *c, const struct kp_create_p
         if (hmap_get(&twice, in->topics[i].name))
             no = controller__refuse(c, KE_INVALID_REQUEST, "The topic is named twice in this request.");
         else
-            no = mirrors__check_writable(c, image_topic_named(c->image, in->topics[i].name));
+            no = check_not_fixed(c, image_topic_named(c->image, in->topics[i].name));
         if (no.code == KE_NONE)
             no = add_partitions(c, &in->topics[i], records);
         result->error_code = (int16_t)no.code;

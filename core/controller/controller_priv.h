@@ -57,6 +57,9 @@ bool controller__min_isr_may_be_unset(const struct controller *c);
 // An operator sets or deletes the cluster's value. A 1 would otherwise pass for the controller's own.
 void controller__note_operators_min_isr(struct controller *c, struct slice value,
                                         struct record_list *records);
+// CreatePartitions for one topic, even if it is read-only (controller_partitions.c).
+struct refusal controller__grow_topic(struct controller *c, struct slice name, int32_t count,
+                                      struct record_list *records);
 // Whether a set of names (or ids) has this one already; adds it. `set` is an initialised HMAP_SLICE map.
 bool controller__seen(struct hmap *set, struct slice name);
 

@@ -7,7 +7,7 @@
 #include "core/group/footprint.h"
 #include "core/group/offsets.h"
 #include "core/metadata/delta.h"
-#include "core/metadata/mirror/mirrors.h"
+#include "core/metadata/topic_copy.h"
 #include "core/metadata/topic_order.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/security/audit.h"
@@ -32,11 +32,9 @@ static partition_id first_new_partition(const struct group *g, const struct imag
 // An undo, a mirror or a restore brings the group's real offsets, and would not replace ours.
 static bool are_offsets_coming(const struct group *g, const struct image_topic *t)
 {
-    struct mirrored_topic copy;
     struct event undo;
-    return (mirrored_topic_of(g->shard->image, topic_id(t), &copy) &&
-            (!copy.promoted || copy.promotion == PROMOTION_DRILL)) ||
-           offsets_are_orphans(g, topic_name(t)) || positions_find_undo(g->shard->image, topic_id(t), &undo);
+    return topic_follows_source(g->shard->image, topic_id(t)) || offsets_are_orphans(g, topic_name(t)) ||
+           positions_find_undo(g->shard->image, topic_id(t), &undo);
 }
 
 static void start_topic(struct group *g, const struct image_topic *t, const struct image *before)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Replay of the records of topics and partitions, with their epochs.
 #include "core/metadata/image_priv.h"
-#include "core/metadata/mirror/mirrors.h"
+#include "core/metadata/private_state.h"
 
 #include "core/base/mem.h"
 #include "core/metadata/successor.h"
@@ -39,10 +39,11 @@ static void remove_mirror_state(struct image *img, const struct image_topic *t)
 {
     struct arena names;
     arena_init(&names);
-    bool mirrored = private_section_entries(img, mirrored_section(topic_id(t), -1))->entries_count > 0;
+    bool mirrored =
+        private_section_entries(img, partition_section(PRIVATE_MIRRORED, topic_id(t), -1))->entries_count > 0;
     for (partition_id i = -1; mirrored && i < topic_partition_count(t); i++)
         config__remove_all(img, PRIVATE_STATE_RESOURCE,
-                           private_section_name(mirrored_section(topic_id(t), i), &names));
+                           private_section_name(partition_section(PRIVATE_MIRRORED, topic_id(t), i), &names));
     config__remove_all(img, PRIVATE_STATE_RESOURCE,
                        private_section_name(named_section(PRIVATE_COPIED_TOPIC, topic_name(t)), &names));
     arena_fini(&names);

@@ -318,11 +318,3 @@ struct refusal mirrors__check_broker(struct controller *c, broker_id id, int16_t
         "the mirrors and their topics first.",
         id);
 }
-
-struct refusal mirrors__check_writable(struct controller *c, const struct image_topic *t)
-{
-    struct errmsg why;
-    return mirror_explain_fixed(c->image, t, 0, &why)
-               ? controller__refuse(c, KE_POLICY_VIOLATION, "%s", why.text)
-               : NO_REFUSAL;
-}

@@ -50,9 +50,5 @@ leader_epoch mirrors__next_epoch(struct controller *c, const struct image_topic 
 
 // controller_mirrors.c
 struct refusal mirrors__check_broker(struct controller *c, broker_id id, int16_t release_level);
-struct refusal mirrors__check_writable(struct controller *c, const struct image_topic *t);
-// CreatePartitions for one topic, even if it is read-only (controller_partitions.c).
-struct refusal controller__grow_topic(struct controller *c, struct slice name, int32_t count,
-                                      struct record_list *records);
 
 #endif

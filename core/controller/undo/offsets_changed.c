@@ -11,6 +11,7 @@
 #include "core/controller/undo/kept_topic.h"
 #include "core/controller/undo/position_reports.h"
 #include "core/metadata/mirror/mirrors.h"
+#include "core/metadata/topic_copy.h"
 #include "core/protocol/gen/report_history_request.h"
 #include "core/security/authorize.h"
 
@@ -263,12 +264,10 @@ static enum kafka_error note_change(struct controller *c, const struct kp_report
 static struct refusal admit_topic(struct controller *c, const struct event *e, struct uuid former,
                                   const struct image_topic *t, struct record_list *records)
 {
-    struct mirrored_topic copy;
     if (c->caller && !authorize(c->caller, ACL_READ, ACL_TOPIC, topic_name(t)))
         return controller__refuse(c, KE_TOPIC_AUTHORIZATION_FAILED,
                                   "Undoing this entry needs READ on each of its topics.");
-    if (mirrored_topic_of(c->image, topic_id(t), &copy) &&
-        (!copy.promoted || copy.promotion == PROMOTION_DRILL))
+    if (topic_follows_source(c->image, topic_id(t)))
         return controller__refuse(c, KE_POLICY_VIOLATION,
                                   "A mirror sets the offsets of '%.*s'; undo the change at its source.",
                                   SLICE_ARG(topic_name(t)));

@@ -5,7 +5,7 @@
 #include "core/base/hash.h"
 #include "core/group/share/share_assignor.h"
 #include "core/group/share/share_group.h"
-#include "core/metadata/mirror/mirrors.h"
+#include "core/metadata/topic_copy.h"
 
 static int compare_topics(const void *a, const void *b)
 {
@@ -106,8 +106,7 @@ static bool knows_topic(const struct share_group *c, struct uuid topic)
 // A mirror or a restore fills it with jobs that the group has mostly finished elsewhere.
 static bool is_copy(const struct image *image, const struct image_topic *t)
 {
-    struct mirrored_topic copy;
-    return mirrored_topic_of(image, topic_id(t), &copy);
+    return topic_is_or_was_copy(image, topic_id(t));
 }
 
 // A topic may be created and filled before the next heartbeat. To start at its end would skip records that

@@ -133,14 +133,6 @@ struct mirrored_partition mirrored_partition_of(const struct image *image, struc
 struct mirrored_partition mirrored_partition_in(const struct image *image, struct uuid topic,
                                                 partition_id index);
 
-// Whether a mirror keeps clients from changing the partition. If so, `why` names the mirror and the step that
-// ends this in its present state.
-bool mirror_explain_read_only(const struct image *image, const struct image_topic *t, partition_id index,
-                              struct errmsg *why);
-// The same for what a discard could not undo, which a drill forbids too: trims and new partitions.
-bool mirror_explain_fixed(const struct image *image, const struct image_topic *t, partition_id index,
-                          struct errmsg *why);
-
 // The section of a partition, or for the index -1 of its topic.
 struct private_section mirrored_section(struct uuid topic, partition_id index);
 // Whether a config resource is one of the sections above, and which.

@@ -4,7 +4,7 @@
 
 #include "core/config/check.h"
 #include "core/config/tier_config.h"
-#include "core/metadata/mirror/mirrors.h"
+#include "core/metadata/topic_copy.h"
 #include "core/metadata/tier_heads.h"
 #include "core/metadata/topic_name.h"
 
@@ -12,12 +12,10 @@ struct undo_facts undo_facts_by_configs(const struct image *image, const struct 
 {
     struct slice tiering =
         image_config_value(image, CONFIG_RESOURCE_TOPIC, topic_name(t), SLICE_LIT(TIER_ENABLE_KEY));
-    struct mirrored_topic origin;
-    bool mirrored = mirrored_topic_of(image, topic_id(t), &origin);
     return (struct undo_facts){.topic = topic_name(t),
                                .partitions_count = topic_partition_count(t),
                                .tiered = text_equal_fold(tiering, "true"),
-                               .copy = mirrored && (!origin.promoted || origin.promotion == PROMOTION_DRILL)};
+                               .copy = topic_follows_source(image, topic_id(t))};
 }
 
 struct undo_facts undo_facts_of(const struct image *image, const struct image_topic *t)

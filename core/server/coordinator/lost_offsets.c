@@ -2,7 +2,7 @@
 // Picks the offsets that are older than a loss, and sends one OffsetForLeaderEpoch for each topic and leader.
 #include "core/server/coordinator/lost_offsets.h"
 
-#include "core/metadata/mirror/mirrors.h"
+#include "core/metadata/topic_copy.h"
 #include "core/metadata/private_state.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/errors.h"
@@ -105,9 +105,8 @@ static bool may_be_lost(const struct image *image, const struct image_topic *t,
     if (o->error_code != KE_NONE || o->committed_offset <= 0 || epoch < 0 || epoch >= p->epoch)
         return false;
     struct private_section losses = partition_section(PRIVATE_LOSS, topic_id(t), o->partition_index);
-    struct mirrored_topic copy;
     return (epoch < p->unclean_epoch || private_section_entries(image, losses)->entries_count > 0) &&
-           !mirrored_topic_of(image, topic_id(t), &copy);
+           !topic_is_or_was_copy(image, topic_id(t));
 }
 
 // A call can grow after it is queued, because requests are built in a later turn.

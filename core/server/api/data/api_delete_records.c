@@ -8,7 +8,7 @@
 // the ISR must have its minimum size, because below that a replica outside the ISR may become the next
 // leader.
 #include "core/base/hmap.h"
-#include "core/metadata/mirror/mirrors.h"
+#include "core/metadata/topic_copy.h"
 #include "core/metadata/protection.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/delete_records_request.h"
@@ -158,7 +158,7 @@ static void take(struct delete_op *op, struct slice topic, log_offset offset, pa
     }
     struct errmsg why;
     if (a->error_code == KE_POLICY_VIOLATION &&
-        mirror_explain_fixed(image, image_topic_named(image, topic), a->partition_index, &why))
+        topic_explain_fixed(image, image_topic_named(image, topic), a->partition_index, &why))
         kp_tag_add(&a->unknown_tags, KP_TAG_REFUSAL, slice_str(why.text), &op->rq->arena);
     partition_unref(p);
 }

@@ -8,7 +8,7 @@
 // Where the topic asks for a flush the answer waits for the disk too. Failures: each partition has its own
 // error; acks=0 with any error closes the connection, as there is no answer to tell it by.
 #include "core/base/assert.h"
-#include "core/metadata/mirror/mirrors.h"
+#include "core/metadata/topic_copy.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/produce_request.h"
 #include "core/protocol/gen/produce_response.h"
@@ -149,7 +149,7 @@ __attribute__((cold)) static void name_mirror(struct request *rq, const struct p
     const struct image *image = request_image(rq);
     const struct image_topic *t = image_topic(image, part->topic);
     struct errmsg why;
-    if (mirror_explain_read_only(image, t, part->answer->index, &why))
+    if (topic_explain_read_only(image, t, part->answer->index, &why))
         part->answer->error_message = arena_dup_slice(&rq->arena, slice_str(why.text));
 }
 
