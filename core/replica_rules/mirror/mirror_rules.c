@@ -9,9 +9,6 @@
 #define DIVERGED "has diverged from the copy"
 #define SHORTER "is shorter than the copy"
 #define ADVICE "; 'kraft-admin mirror recopy' sets the copy's records aside and starts again"
-#define FREE_SHARE 10              // a tenth of a disk is left to others,
-#define FREE_BYTES_MAX (4LL << 30) // but no more than this
-#define FREE_BYTES_MIN (12 << 20)  // more than a directory needs in order not to count as full
 
 static time_ms later(time_ms a, time_ms b)
 {
@@ -38,14 +35,6 @@ static enum mirror_step stop(struct errmsg *why, const char *what, log_offset of
 bool mirror_has_diverged(const char *reason)
 {
     return strstr(reason, DIVERGED) || strstr(reason, SHORTER);
-}
-
-int64_t mirror_bytes_left_free(uint64_t disk_bytes, bool follower)
-{
-    int64_t bytes =
-        disk_bytes / FREE_SHARE > FREE_BYTES_MAX ? FREE_BYTES_MAX : (int64_t)(disk_bytes / FREE_SHARE);
-    bytes = bytes < FREE_BYTES_MIN ? FREE_BYTES_MIN : bytes;
-    return follower ? bytes - bytes / 6 : bytes;
 }
 
 // What follows the last batch was written after it.

@@ -87,9 +87,6 @@ enum mirror_step mirror_on_offset(struct mirror_position *at, enum mirror_step a
 bool mirror_is_same_batch(const uint8_t *a, const uint8_t *b); // by their headers
 // Whether a partition has stopped for a reason after which equal offsets need not hold equal records.
 bool mirror_has_diverged(const char *reason);
-// How much of a disk copies leave to other topics. A follower's limit is lower, so that its leader stops
-// first if their disks are alike.
-int64_t mirror_bytes_left_free(uint64_t disk_bytes, bool follower);
 
 static inline bool mirror_is_caught_up(const struct mirror_position *at)
 {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Moves a fetcher's partitions between their states; fetcher.h has the diagram.
 #include "core/base/broker_list.h"
+#include "core/base/disk_room.h"
 #include "core/controller/undo/kept_topic.h"
 #include "core/metadata/topic_name.h"
 #include "core/server/partition/partition_priv.h"
@@ -12,7 +13,6 @@
 #include "core/metadata/backup_restores.h"
 #include "core/metadata/image.h"
 #include "core/metadata/mirror/mirrors.h"
-#include "core/replica_rules/mirror/mirror_rules.h"
 #include "core/server/broker/data_plane.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/replica_manager/replica_manager.h"
@@ -361,7 +361,7 @@ static bool is_copy_without_room(const struct followed *e, size_t bytes)
     struct log_dir *dir = atomic_load(&e->partition->dir);
     uint64_t free_bytes, total;
     bool lacks = dir != NULL && !log_dir_is_offline(dir) && log_dir_room(dir, &free_bytes, &total) == 0 &&
-                 free_bytes < bytes + (uint64_t)mirror_bytes_left_free(total, true);
+                 free_bytes < bytes + (uint64_t)disk_left_by_copies(total, true);
     if (lacks)
         replica_dir_of(e->partition->env, dir)->copy_lacks_room = true;
     if (lacks && backup_restore_is_source(&origin))

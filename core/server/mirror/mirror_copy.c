@@ -3,6 +3,7 @@
 // diagram.
 #include "core/server/mirror/mirror_priv.h"
 
+#include "core/base/disk_room.h"
 #include "core/base/backoff.h"
 #include "core/base/mem.h"
 #include "core/metadata/mirror/copied.h"
@@ -159,7 +160,7 @@ static struct disk_room *room_of(struct copy *c)
         room->bytes = INT64_MAX;
         if (log_dir_room(dir, &free_bytes, &total) == 0)
             room->bytes = (int64_t)(free_bytes & INT64_MAX) - (int64_t)s->waiting_bytes -
-                          mirror_bytes_left_free(total, false);
+                          disk_left_by_copies(total, false);
     }
     return room;
 }

@@ -4,10 +4,10 @@
 
 #include <stdlib.h>
 
+#include "core/base/disk_room.h"
 #include "core/base/mem.h"
 #include "core/config/tier_config.h"
 #include "core/protocol/kraft_tags.h"
-#include "core/replica_rules/mirror/mirror_rules.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/text/units.h"
@@ -226,7 +226,7 @@ static struct figures figures_of(const struct restore_room *room)
     for (size_t i = 0; i < room->claims_count; i++)
         has_followers |= room->claims[i].factor > 1;
     for (const struct disk *disk = room->disks; disk < room->disks + room->disks_count; disk++) {
-        int64_t bytes = disk->free - mirror_bytes_left_free((uint64_t)disk->size, has_followers);
+        int64_t bytes = disk->free - disk_left_by_copies((uint64_t)disk->size, has_followers);
         for (void *it = json_object_iter(disk->held); it; it = json_object_iter_next(disk->held, it))
             if (json_object_get(room->yielding, json_object_iter_key(it)))
                 bytes = lower(bytes + json_integer_value(json_object_iter_value(it)), DISK_BYTES_MAX);

@@ -5,6 +5,7 @@
 // the followers copy one request while the next one arrives. If the leader changes, the sender learns from
 // OFFSET_OUT_OF_RANGE where the new one's log ends.
 #include "core/metadata/backup_restores.h"
+#include "core/base/disk_room.h"
 #include "core/protocol/gen/restore_batches_request.h"
 #include "core/protocol/gen/restore_batches_response.h"
 #include "core/replica_rules/mirror/mirror_rules.h"
@@ -74,7 +75,7 @@ static bool lacks_room(const struct restore_op *op)
     uint64_t bytes = op->in->batches.bytes.len, free_bytes, total;
     bool lacks = bytes > 0 && dir && !log_dir_is_offline(dir) &&
                  log_dir_room(dir, &free_bytes, &total) == 0 &&
-                 free_bytes < bytes + (uint64_t)mirror_bytes_left_free(total, false);
+                 free_bytes < bytes + (uint64_t)disk_left_by_copies(total, false);
     if (lacks) {
         replica_dir_of(&op->broker->env, dir)->copy_lacks_room = true;
         copy_room_note_restore(&op->broker->env, replica_dir_of(&op->broker->env, dir));
