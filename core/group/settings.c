@@ -6,7 +6,7 @@
 
 #include "core/config/check.h"
 #include "core/config/resolve.h"
-#include "core/controller/undo/history.h"
+#include "core/metadata/formatted_defaults.h"
 #include "core/group/names.h"
 #include "core/metadata/release.h"
 
@@ -96,7 +96,7 @@ bool group_history_is_kept(const struct shard *s)
 {
     struct layers layers;
     struct config_chain c = chain_of(s, SLICE_NULL, &layers);
-    return history_undo_ms(s->image, config_resolve_text(&c, CONFIG_KIND_BROKER, UNDO_TIME_KEY)) > 0 &&
+    return cluster_undo_ms(s->image, config_resolve_text(&c, CONFIG_KIND_BROKER, UNDO_TIME_KEY)) > 0 &&
            release_cluster_can(s->image, CAPABILITY_HISTORY, NULL);
 }
 

@@ -4,7 +4,7 @@
 
 #include "core/base/base64.h"
 #include "core/config/check.h"
-#include "core/controller/undo/history.h"
+#include "core/metadata/formatted_defaults.h"
 #include "core/metadata/metadata_version.h"
 #include "core/metadata/private_state.h"
 #include "core/security/scram.h"
@@ -306,7 +306,7 @@ int format_initial_records(const struct format_options *o, const struct server_c
     private_state_set(out, PRIVATE_AUTOPILOT, SLICE_LIT("mode"),
                       slice_str(o->autopilot ? o->autopilot : c->initial_autopilot_mode));
     private_state_set(out, PRIVATE_AUTOPILOT, SLICE_LIT("since"), SLICE_LIT("0"));
-    history_begin(out);
+    formatted_defaults_store(out);
     return rc;
 }
 

@@ -8,6 +8,7 @@
 #include "core/controller/undo/positions.h"
 #include "core/controller/undo/removal.h"
 #include "core/controller/undo/topic_undo.h"
+#include "core/metadata/formatted_defaults.h"
 #include "core/metadata/undo/undo_rule.h"
 #include "core/protocol/gen/alter_history_request.h"
 #include "core/protocol/gen/alter_history_response.h"
@@ -32,7 +33,7 @@ static struct slice shortest_in_files(const struct image *image)
             if (!feature_is_default(b->features[i].name, &key, &value) ||
                 !slice_equal_str(key, UNDO_TIME_KEY))
                 continue;
-            if (slice_is_null(shortest) || history_undo_ms(image, value) < history_undo_ms(image, shortest))
+            if (slice_is_null(shortest) || cluster_undo_ms(image, value) < cluster_undo_ms(image, shortest))
                 shortest = value;
         }
     }
@@ -43,7 +44,7 @@ static int64_t configured_undo_ms(const struct controller *c)
 {
     struct slice value =
         image_config_value(c->image, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), SLICE_LIT(UNDO_TIME_KEY));
-    return history_undo_ms(c->image, slice_is_null(value) ? shortest_in_files(c->image) : value);
+    return cluster_undo_ms(c->image, slice_is_null(value) ? shortest_in_files(c->image) : value);
 }
 
 int64_t controller__undo_ms(const struct controller *c)

@@ -11,7 +11,6 @@
 
 #define HEAD SLICE_LIT("#")
 #define SUBJECT SLICE_LIT("#subject")
-#define DEFAULT_MS SLICE_LIT("undo.ms")
 
 static const char *const type_names[EVENT_TYPES] = {"topic_deleted", "records_removed", "offsets_changed"};
 static const char *const state_names[EVENT_STATES] = {"kept", "undoing", "undone", "gone"};
@@ -189,18 +188,4 @@ const struct image_config_entry *event_details(const struct image *image, log_of
         first++;
     *count = all->entries_count - first;
     return *count > 0 ? all->entries + first : NULL;
-}
-
-int64_t history_undo_ms(const struct image *image, struct slice configured)
-{
-    struct slice text =
-        slice_is_null(configured) ? private_state_get(image, PRIVATE_DEFAULTS, DEFAULT_MS) : configured;
-    int64_t ms = 0;
-    return !slice_is_null(text) && config_read_long(text, &ms) && ms > 0 ? ms : 0;
-}
-
-void history_begin(struct record_list *records)
-{
-    private_state_set(records, PRIVATE_DEFAULTS, DEFAULT_MS,
-                      slice_str(arena_printf(records->arena, "%lld", UNDO_MS_FORMATTED)));
 }

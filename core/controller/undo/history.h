@@ -9,9 +9,6 @@
 
 #include "core/metadata/private_state.h"
 
-#define UNDO_TIME_KEY "kraft.undo.ms"
-#define UNDO_MS_FORMATTED (24LL * 3600 * 1000) // its default in a cluster that this release has formatted
-
 enum event_type {
     EVENT_TOPIC_DELETED,
     EVENT_RECORDS_REMOVED, // by DeleteRecords, a lowered retention, or a premature expiry
@@ -68,10 +65,5 @@ void event_set_detail(struct record_list *records, log_offset id, struct slice k
 struct slice event_detail(const struct image *image, log_offset id, struct slice key);
 // All details of an event, sorted by key.
 const struct image_config_entry *event_details(const struct image *image, log_offset id, int32_t *count);
-
-// How long events are kept; 0: none is. `configured` is the node's value of UNDO_TIME_KEY, null if unset.
-int64_t history_undo_ms(const struct image *image, struct slice configured);
-// Appends the bootstrap record that gives a new cluster UNDO_MS_FORMATTED.
-void history_begin(struct record_list *records);
 
 #endif

@@ -8,7 +8,7 @@
 #include "core/config/check.h"
 #include "core/config/cleanup_change.h"
 #include "core/config/topic_defaults.h"
-#include "core/controller/undo/history.h"
+#include "core/metadata/formatted_defaults.h"
 #include "core/controller/sessions.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/broker_heartbeat_request.h"

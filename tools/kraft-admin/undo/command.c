@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin history, and the options of undo and accept.
 #include "core/controller/undo/history.h"
+#include "core/metadata/formatted_defaults.h"
 #include "tools/kraft-admin/undo/history.h"
 #include "tools/kraft-admin/mirror/mirror.h"
 

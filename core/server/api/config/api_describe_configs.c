@@ -9,7 +9,7 @@
 #include "core/config/normalize.h"
 #include "core/config/server_config.h"
 #include "core/controller/default_factor.h"
-#include "core/controller/undo/history.h"
+#include "core/metadata/formatted_defaults.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/describe_configs_request.h"
@@ -118,7 +118,7 @@ static void add_key(struct describing *d, const struct config_chain *chain, cons
     keep_told(k, &a);
     if (slice_is_null(a.value) && slice_equal_str(name, UNDO_TIME_KEY)) // its default is in the metadata
         a.value =
-            slice_str(arena_printf(&d->rq->arena, "%lld", (long long)history_undo_ms(d->image, SLICE_NULL)));
+            slice_str(arena_printf(&d->rq->arena, "%lld", (long long)cluster_undo_ms(d->image, SLICE_NULL)));
     described_key *out = &to->configs[to->configs_count++];
     kp_describe_configs_response_describe_configs_resource_result_init(out);
     bool sensitive = config_is_sensitive(k);

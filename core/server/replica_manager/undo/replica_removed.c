@@ -6,6 +6,7 @@
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/controller/undo/kept_topic.h"
+#include "core/metadata/formatted_defaults.h"
 #include "core/metadata/release.h"
 #include "core/server/partition/image_configs.h"
 #include "core/server/replica_manager/replica_internal.h"
@@ -131,7 +132,7 @@ void replica_removed_applying(const struct broker_env *env, const struct image *
     struct replica_removed *r = env->removed_records;
     struct config_chain chain =
         image_configs(image, env->settings->config, env->settings->id, CONFIG_RESOURCE_BROKER, SLICE_NULL);
-    int64_t undo_ms = history_undo_ms(image, config_resolve_text(&chain, CONFIG_KIND_BROKER, UNDO_TIME_KEY));
+    int64_t undo_ms = cluster_undo_ms(image, config_resolve_text(&chain, CONFIG_KIND_BROKER, UNDO_TIME_KEY));
     atomic_store(&r->undo_ms,
                  undo_ms > 0 && release_cluster_can(image, CAPABILITY_HISTORY, NULL) ? undo_ms : 0);
     r->had_removals = r->known_count > 0;

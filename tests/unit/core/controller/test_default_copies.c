@@ -3,6 +3,7 @@
 #include "core/controller/default_factor.h"
 #include "core/controller/undo/controller_history.h"
 #include "core/controller/undo/history.h"
+#include "core/metadata/formatted_defaults.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/alter_history_request.h"

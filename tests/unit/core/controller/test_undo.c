@@ -10,6 +10,7 @@
 #include "core/controller/undo/positions.h"
 #include "core/controller/undo/topic_undo.h"
 #include "core/controller/loss/controller_losses.h"
+#include "core/metadata/formatted_defaults.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/alter_history_request.h"
 #include "core/protocol/gen/alter_history_response.h"

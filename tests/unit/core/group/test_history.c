@@ -4,6 +4,7 @@
 #include "core/controller/undo/event_kind.h"
 #include "core/group/offsets.h"
 #include "core/group/outside_commit.h"
+#include "core/metadata/formatted_defaults.h"
 #include "core/metadata/release.h"
 #include "core/metadata/replay.h"
 #include "core/metadata/topic_name.h"
@@ -145,7 +146,7 @@ static int setup(void **state)
     fixture_setup(state);
     struct fixture *f = *state;
     struct operation *op = begin(f);
-    history_begin(&op->records);
+    formatted_defaults_store(&op->records);
     end(f, op);
     add_topic(f, TOPIC_CONSUMER_OFFSETS, 99, 1);
     return 0;
