@@ -22,7 +22,6 @@
 #include "core/server/controller_client/auto_topics.h"
 #include "core/server/controller_client/metadata_history.h"
 #include "core/server/mirror/mirror_service.h"
-#include "core/server/replica_manager/undo/replica_kept.h"
 #include "core/server/replica_manager/replica_manager.h"
 #include "core/server/replica_manager/replica_retention.h"
 #include "core/server/share/group_service.h"
@@ -498,7 +497,7 @@ static void start_follower(struct server *s)
     int err = metadata_follower_start(&o, &s->follower, &msg);
     if (err != 0)
         node_stop(s->node, "the metadata log cannot be opened: %s", msg.text[0] ? msg.text : err_text(err));
-    replica_kept_set_stored_end(s->broker.replicas, metadata_follower_end(s->follower));
+    replica_manager_set_stored_end(s->broker.replicas, metadata_follower_end(s->follower));
 }
 
 // ---- lifecycle ------------------------------------------------------------------------------------------

@@ -7,7 +7,7 @@
 #include "core/base/mem.h"
 #include "core/base/path.h"
 #include "core/server/active/quorum_search.h"
-#include "core/server/replica_manager/undo/replica_kept.h"
+#include "core/server/replica_manager/replica_manager.h"
 #include "core/server/controller_client/listener_check.h"
 
 #define UNCLEAN_INTERVAL_MS 300000 // how often leaderless partitions are looked at, as in Kafka
@@ -256,8 +256,8 @@ void server_controller_start(struct server *s)
     if (err != 0)
         node_stop(s->node, "the controller cannot start: %s", msg.text[0] ? msg.text : err_text(err));
     if (s->broker_ready)
-        replica_kept_set_stored_end(s->broker.replicas,
-                                    quorum_log_end(controller_node_quorum(s->controller)));
+        replica_manager_set_stored_end(s->broker.replicas,
+                                       quorum_log_end(controller_node_quorum(s->controller)));
     request_loop_init(&s->controller_requests, s->controller_loop, NULL, s->log);
     server_budget_loop(s, &s->controller_requests);
     for (uint32_t i = 0; i < s->listeners_count; i++)

@@ -17,7 +17,6 @@
 #include "storage/log/log_tiered.h"
 #include "storage/dir/shm_checkpoint.h"
 #include "storage/small_file.h"
-#include "storage/undo/kept_impl.h"
 
 #define RESERVE_STEP_BYTES (256u << 10)
 #define ROOM_BYTES_MAX (16ll << 20) // appended at most before free space is looked at again
@@ -152,6 +151,16 @@ bool log_dir_shares_disk(const struct log_dir *d, const struct log_dir *other)
 int log_dir_space(struct log_dir *d, uint64_t *free_bytes, uint64_t *total_bytes)
 {
     return d->fs->ops->space(d->fs, d->path, free_bytes, total_bytes);
+}
+
+uint64_t log_dir_kept_bytes(const struct log_dir *d)
+{
+    return atomic_load(&d->kept_bytes);
+}
+
+uint64_t log_dir_evictable_bytes(const struct log_dir *d)
+{
+    return atomic_load(&d->evictable_bytes);
 }
 
 int log_dir_room(struct log_dir *d, uint64_t *free_bytes, uint64_t *total_bytes)
@@ -423,6 +432,14 @@ static int take_manifest(struct log_dir *d, const struct manifest_sums *sums, st
     return small_file_remove(d->fs, path, msg);
 }
 
+void log_dir__free_with_values(struct hmap *map)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(map, &at)) != NULL;)
+        mem_free(slot->value);
+    hmap_fini(map);
+}
+
 static void dir_free(struct log_dir *d)
 {
     log_journal__close(d);
@@ -434,12 +451,8 @@ static void dir_free(struct log_dir *d)
     log_dir__map_clear(&d->saved);
     log_dir__map_clear(&d->closed);
     log_dir__map_clear(&d->withheld);
-    size_t at = 0;
-    const struct hmap_slot *slot;
-    while ((slot = hmap_next(&d->gone, &at)) != NULL)
-        mem_free(slot->value);
-    kept_log__free_changes(&d->kept_changes);
-    hmap_fini(&d->gone);
+    log_dir__free_with_values(&d->gone);
+    log_dir__free_with_values(&d->kept_changes);
     hmap_fini(&d->list_crcs);
     log_dir__free_losses(d);
     mutex_fini(&d->sync_all);

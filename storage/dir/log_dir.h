@@ -127,6 +127,9 @@ bool log_dir_shares_disk(const struct log_dir *d, const struct log_dir *other); 
 int log_dir_space(struct log_dir *d, uint64_t *free_bytes, uint64_t *total_bytes); // as df says
 // The same for deciding whether something fits: kept logs go when their room is needed (kept_room.h).
 int log_dir_room(struct log_dir *d, uint64_t *free_bytes, uint64_t *total_bytes);
+uint64_t log_dir_kept_bytes(const struct log_dir *d); // the size of this directory's kept logs
+// How much of the kept logs on its whole file system would go for room.
+uint64_t log_dir_evictable_bytes(const struct log_dir *d);
 // Whether a write has found no space. Smaller writes may succeed, so only log_dir_review_space ends that.
 bool log_dir_is_full(const struct log_dir *d);
 // A full directory has room again once LOG_DIR_FULL_REVIEWS calls in a row have found free space, and no

@@ -140,6 +140,7 @@ void log_dir__saved(struct log_dir *d, const char *topic, partition_id partition
 // Finds or adds the partition's entry. NULL: the name is too long.
 struct log_dir_saved *log_dir__obtain(struct hmap *map, struct slice topic, partition_id partition);
 void log_dir__map_clear(struct hmap *map);
+void log_dir__free_with_values(struct hmap *map);             // each value is one allocation
 void log_dir__note_gone(struct log_dir *d, const char *name); // of a log that is no longer in the list
 // Removes a former log's entries from the checkpoint files before a new log takes its name, or the next start
 // would take them for the new log's. It may write the files, so all logs must be open.

@@ -3,7 +3,6 @@
 #ifndef KRAFT_STORAGE_UNDO_KEPT_IMPL_H
 #define KRAFT_STORAGE_UNDO_KEPT_IMPL_H
 
-#include "core/base/hmap.h"
 #include "storage/undo/kept_list.h"
 
 bool kept_log__parse_name(const char *directory, struct kept_log *out); // leaves out->name NULL
@@ -14,6 +13,5 @@ int kept_log__sync(struct log_dir *d, const struct kept_log *log, uint64_t proce
 
 // Call it after a kept log has appeared, changed or gone. `folder` is its path or its name.
 void kept_log__changed(struct log_dir *d, const char *folder);
-void kept_log__free_changes(struct hmap *changes);
 
 #endif

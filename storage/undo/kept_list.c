@@ -28,14 +28,6 @@ void kept_log__changed(struct log_dir *d, const char *folder)
     mutex_unlock(&d->mutex);
 }
 
-void kept_log__free_changes(struct hmap *changes)
-{
-    size_t at = 0;
-    for (const struct hmap_slot *slot; (slot = hmap_next(changes, &at)) != NULL;)
-        mem_free(slot->value);
-    hmap_fini(changes);
-}
-
 bool kept_logs_have_changed(struct log_dir *d)
 {
     return atomic_load(&d->has_kept_changes);
@@ -290,7 +282,7 @@ int kept_logs_refresh(struct log_dir *d, struct kept_logs *list)
     }
     if (hmap_count(&changes) > 0)
         put_in_order(list, sorted);
-    kept_log__free_changes(&changes);
+    log_dir__free_with_values(&changes);
     remove_discarded(d, list);
     return failure;
 }

@@ -15,6 +15,8 @@
 #include "storage/layout.h"
 #include "storage/log/log.h"
 
+#define KEPT_TOPIC_BYTES 250 // for the name of a topic, with its NUL
+
 struct kept_log_name {
     log_offset event;     // id of the event
     struct uuid topic_id; // of the topic that the records are from

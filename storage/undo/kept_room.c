@@ -15,16 +15,6 @@ void kept_logs_set_bytes(struct log_dir *d, uint64_t own, uint64_t on_disk)
     atomic_store(&d->evictable_bytes, on_disk > KEPT_SMALL_BYTES ? on_disk - KEPT_SMALL_BYTES : 0);
 }
 
-uint64_t kept_logs_bytes(const struct log_dir *d)
-{
-    return atomic_load(&d->kept_bytes);
-}
-
-uint64_t kept_logs_evictable_bytes(const struct log_dir *d)
-{
-    return atomic_load(&d->evictable_bytes);
-}
-
 // The bytes that kept logs leave free.
 static uint64_t mark_of(uint64_t total, bool are_small)
 {
@@ -47,7 +37,7 @@ bool kept_logs_admit(struct log_dir *d, uint64_t copied, uint64_t more)
     if (log_dir_space(d, &available, &total) != 0)
         return !log_dir_is_full(d);
     bool stay_small =
-        kept_logs_evictable_bytes(d) == 0 && kept_logs_bytes(d) + copied + more <= KEPT_SMALL_BYTES;
+        log_dir_evictable_bytes(d) == 0 && log_dir_kept_bytes(d) + copied + more <= KEPT_SMALL_BYTES;
     return available >= mark_of(total, stay_small) + (2 * more);
 }
 
@@ -79,7 +69,7 @@ bool kept_logs_still_crowd(struct log_dir *d, struct kept_freed *freed, int64_t 
     uint64_t total = 0;
     if (look_at_space(d, freed, now_us, &total) != 0)
         return freed->bytes == 0 && log_dir_is_full(d);
-    return freed->available + freed->bytes < mark_of(total, kept_logs_evictable_bytes(d) == 0);
+    return freed->available + freed->bytes < mark_of(total, log_dir_evictable_bytes(d) == 0);
 }
 
 bool kept_freed_suffices_to_start(const struct kept_freed *freed)

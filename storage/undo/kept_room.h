@@ -12,8 +12,6 @@
 
 // Sets the size of this directory's kept logs, and of all on its file system.
 void kept_logs_set_bytes(struct log_dir *d, uint64_t own, uint64_t on_disk);
-uint64_t kept_logs_bytes(const struct log_dir *d);           // the former
-uint64_t kept_logs_evictable_bytes(const struct log_dir *d); // the part of the latter that goes for room
 // Whether a copy that has written `copied` bytes may write `more`, without making kept logs go.
 bool kept_logs_admit(struct log_dir *d, uint64_t copied, uint64_t more);
 

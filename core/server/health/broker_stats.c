@@ -35,7 +35,6 @@
 #include "core/txn/summary.h"
 #include "core/txn/txn.h"
 #include "storage/journal/log_journal.h"
-#include "storage/undo/kept_room.h"
 
 #define COLLECTIONS_MAX 64 // in progress
 
@@ -90,7 +89,7 @@ static void list_dirs(struct collection *c, struct broker_sample sample)
             d->state = DISK_OFFLINE;
             continue;
         }
-        d->kept_bytes = (int64_t)kept_logs_bytes(dir);
+        d->kept_bytes = (int64_t)log_dir_kept_bytes(dir);
         log_journal_fill(dir, &journal_used, &journal_bytes);
         d->journal_bytes = (int64_t)journal_bytes;
         d->used_bytes = replica_sample_dir_bytes(sample, dir);

@@ -78,6 +78,7 @@ struct replica_manager {
     _Atomic mono_us retry_at;    // when those are tried again; 0: there are none
     atomic_bool has_freed_names; // since they last were
     struct retirement_queue *retirements;       // for each directory
+    _Atomic log_offset stored_end;              // see replica_manager_set_stored_end
     bool seen_image;                            // the first image was applied
     struct pending_deletion *pending_deletions; // to be removed later
     atomic_bool timed_flush;                    // some topic has flush.ms: look every second

@@ -178,6 +178,11 @@ struct log_dir *replica_manager_dir(const struct replica_manager *m, unsigned in
     return m->dirs[index].dir;
 }
 
+void replica_manager_set_stored_end(struct replica_manager *m, log_offset end)
+{
+    atomic_store(&m->stored_end, end);
+}
+
 bool replica_manager_lacks_descriptors(const struct replica_manager *m)
 {
     return file_cache_is_starved(m->files);

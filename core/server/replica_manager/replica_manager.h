@@ -25,6 +25,9 @@ int replica_manager_open(struct broker_env *env, struct replica_manager **out, s
 // Clean stop: closes all logs, writes checkpoints and marks. After the loops and pools have ended.
 int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct errmsg *msg);
 
+// Notes where this node's own copy of the metadata log ended at the start. Any thread.
+void replica_manager_set_stored_end(struct replica_manager *m, log_offset end);
+
 // Follows the image. From one thread at a time, in order. False: `guard` (may be NULL) abandoned this thread;
 // its successor calls replica_manager_strand and applies the same delta again.
 // Postponed replicas that it creates join `delta` as new ones, for all who act on that afterwards.

@@ -7,7 +7,7 @@
 #include "core/base/mem.h"
 #include "core/server/replica_manager/replica_aside.h"
 #include "core/server/replica_manager/replica_internal.h"
-#include "core/server/replica_manager/undo/replica_kept.h"
+#include "storage/undo/kept_log.h"
 #include "storage/aside/log_aside.h"
 
 #define NAME_BYTES (KEPT_TOPIC_BYTES + 16)

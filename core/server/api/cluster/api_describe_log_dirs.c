@@ -12,7 +12,6 @@
 #include "storage/format/known_dirs.h"
 #include "storage/journal/log_journal.h"
 #include "storage/log/log_deleted_files.h"
-#include "storage/undo/kept_room.h"
 #include "storage/vfs.h"
 
 typedef struct kp_describe_log_dirs_response_describe_log_dirs_result dir_answer;
@@ -164,7 +163,7 @@ static void answer_dir(struct finding *f, struct broker *b, unsigned index, dir_
         kp_tag_add_flag(&a->unknown_tags, KP_TAG_DIR_LACKS_ROOM, &f->rq->arena);
     }
     kp_tag_add_fill_percent(&a->unknown_tags, copy_room_percent(&b->env.dirs[index]), &f->rq->arena);
-    struct kp_kept_bytes kept = {(int64_t)kept_logs_bytes(dir), (int64_t)kept_logs_evictable_bytes(dir)};
+    struct kp_kept_bytes kept = {(int64_t)log_dir_kept_bytes(dir), (int64_t)log_dir_evictable_bytes(dir)};
     kp_tag_add_kept_bytes(&a->unknown_tags, kept, &f->rq->arena);
     uint64_t free_bytes = 0;
     uint64_t total_bytes = 0;

@@ -40,14 +40,13 @@ struct replica_kept {
     struct strbuf sizes;         // of struct kept_size
     log_offset sizes_up_to;      // see replica_kept_sizes
 
-    atomic_bool changed;           // an event has, since the last review began
-    atomic_bool expiry_due;        // for all kept segments
-    atomic_int expiry_holds;       // see replica_kept_hold_expiry
-    atomic_bool has_logs;          // as of the last review
-    atomic_bool has_evicted;       // since the start
-    _Atomic mono_us next;          // when a review is due in any case; 0 never
-    _Atomic log_offset stored_end; // see replica_kept_set_stored_end
-    _Atomic uint64_t process;      // 0 until it is needed
+    atomic_bool changed;      // an event has, since the last review began
+    atomic_bool expiry_due;   // for all kept segments
+    atomic_int expiry_holds;  // see replica_kept_hold_expiry
+    atomic_bool has_logs;     // as of the last review
+    atomic_bool has_evicted;  // since the start
+    _Atomic mono_us next;     // when a review is due in any case; 0 never
+    _Atomic uint64_t process; // 0 until it is needed
 
     // Only reviews use these.
     struct kept_dir *dirs;   // as in log.dirs

@@ -123,14 +123,9 @@ bool replica_kept_has_evicted(struct replica_manager *m)
     return atomic_load(&m->kept->has_evicted);
 }
 
-void replica_kept_set_stored_end(struct replica_manager *m, log_offset end)
-{
-    atomic_store(&m->kept->stored_end, end);
-}
-
 bool replica_kept_is_new_event(struct replica_manager *m, broker_epoch epoch, log_offset event)
 {
-    log_offset end = atomic_load(&m->kept->stored_end);
+    log_offset end = atomic_load(&m->stored_end);
     return epoch >= 0 && epoch < end && end <= event;
 }
 

@@ -14,7 +14,6 @@ struct event;
 struct replica_manager;
 
 #define REPLICA_KEPT_REVIEW_MS 250
-#define KEPT_TOPIC_BYTES 250
 
 struct replica_kept *replica_kept_create(struct replica_manager *m);
 void replica_kept_destroy(struct replica_kept *k);
@@ -43,9 +42,8 @@ struct kept_size {
 // What is kept, in a row for each log, by directory and event. Free it with mem_free. No log of an event up
 // to *up_to is still on its way, or in a directory that is offline.
 struct kept_size *replica_kept_sizes(struct replica_manager *m, size_t *count, log_offset *up_to);
-// Notes where this node's own copy of the metadata log ended at the start.
-void replica_kept_set_stored_end(struct replica_manager *m, log_offset end);
-// Whether that copy has a registration but not a later event, which no earlier process has applied then.
+// Whether this node's own copy of the metadata log had a registration at the start but not a later event,
+// which no earlier process has applied then.
 bool replica_kept_is_new_event(struct replica_manager *m, broker_epoch epoch, log_offset event);
 
 bool replica_kept_review_due(struct replica_manager *m); // on the scheduler's loop, where it sends reports
