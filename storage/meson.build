@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Each folder includes only the top and the folders listed before it. Those from `log` to `journal` are one layer.
 storage_sources = files(
+  'chunk_file.c',
   'file_cache.c',
   'file_trust.c',
   'layout.c',

@@ -89,6 +89,12 @@ int plog_roll_if_old_unlocking(struct partition_log *log, time_ms now, struct mu
     return s && is_old(log, s, now, now) ? plog__roll_at_end(log, now, lock, msg) : 0;
 }
 
+int plog_roll_unlocking(struct partition_log *log, time_ms now, struct mutex *lock, struct errmsg *msg)
+{
+    const struct segment *active = plog__active(log);
+    return active && active->size > 0 ? plog__roll_at_end(log, now, lock, msg) : 0;
+}
+
 // ---- file work ahead of the append ------------------------------------------------------------------------
 void plog_prefetch(const struct partition_log *log)
 {

@@ -28,6 +28,8 @@ int plog_prepare_append(struct partition_log *log, const uint8_t *batch, time_ms
 // Releases the lock. Slow.
 int plog_roll_if_old_unlocking(struct partition_log *log, time_ms now, struct mutex *lock,
                                struct errmsg *msg);
+// Closes the active segment unless it is empty. Releases the lock. Slow.
+int plog_roll_unlocking(struct partition_log *log, time_ms now, struct mutex *lock, struct errmsg *msg);
 // Writes the small files that plog_flush_begin would write under the lock. Appends go on meanwhile. Slow.
 void plog_prepare_flush(struct partition_log *log, struct mutex *lock);
 // While appends are held no batch is ready. The caller keeps the I/O lock until it has ended the hold.

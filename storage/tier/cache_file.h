@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Read-only files without a name, which hold downloaded chunks on disk or in memory.
+// Read-only files without a name, which hold downloaded chunks on disk.
 //
-// A file on disk is unlinked before it is written. So no other program sees it in the directory, and its
+// Such a file is unlinked before it is written. So no other program sees it in the directory, and its
 // space is freed with the last reference, or when the process ends in any way.
 #ifndef KRAFT_STORAGE_TIER_CACHE_FILE_H
 #define KRAFT_STORAGE_TIER_CACHE_FILE_H
@@ -14,9 +14,5 @@
 // `naming` is held while the name exists. Blocks.
 int cache_file_on_disk(struct vfs *fs, const char *dir, struct mutex *naming, struct slice bytes,
                        struct vfs_file **out, struct errmsg *msg);
-// Takes a reference of `bytes`. The file supports pread, cached and readahead.
-struct vfs_file *cache_file_in_memory(struct chunk *bytes, size_t len);
-// The bytes of such a file, borrowed, so that they can be sent without a copy. NULL for any other file.
-struct chunk *cache_file_memory(const struct vfs_file *f);
 
 #endif

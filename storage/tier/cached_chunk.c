@@ -6,7 +6,7 @@
 #include "core/record/batch.h"
 #include "core/record/crc32c.h"
 #include "storage/format/batch_scan.h"
-#include "storage/tier/cache_file.h"
+#include "storage/chunk_file.h"
 
 #define MARK_INTERVAL_BYTES 8192U // one read of this size has every header between two marks
 
@@ -158,7 +158,7 @@ static int check_trust(const struct cached_chunk *c, const struct plog_read_args
 {
     const struct plog_verified *v = args->verified;
     uint64_t end = reach->pos + reach->len;
-    if (!v || cache_file_memory(c->file))
+    if (!v || chunk_file_bytes(c->file))
         return 0;
     if (v->file == c->file && v->error != 0)
         return v->error;

@@ -6,7 +6,7 @@
 #include "core/metadata/held_topics.h"
 #include "core/record/batch.h"
 #include "core/server/partition/partition_damage.h"
-#include "core/server/partition/tier/partition_tier.h"
+#include "core/server/partition/partition_priv.h"
 #include "core/server/replica_manager/replica_manager.h"
 #include "storage/repair/log_verify.h"
 

@@ -14,7 +14,6 @@
 #include "core/server/partition/partition_give_up.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_priv.h"
-#include "core/server/partition/tier/partition_tier.h"
 #include "storage/log/log_visit.h"
 #include "storage/repair/log_give_up.h"
 

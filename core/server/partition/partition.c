@@ -598,6 +598,15 @@ int16_t partition_persist_log_start(struct partition *p)
     return dir != NULL && log_dir_checkpoint_now(dir, NULL) == 0 ? KE_NONE : KE_KAFKA_STORAGE_ERROR;
 }
 
+// A checkpoint with the new local start, but without the saved log start, would look like lost segments.
+int partition_advance_start_locked(struct partition *p, log_offset start)
+{
+    MUST_HOLD(&p->lock);
+    if (p->tier != NULL && start > plog_start_offset(p->log))
+        plog_hold_start(p->log);
+    return plog_advance_start(p->log, start, NULL);
+}
+
 int16_t partition_delete_records(struct partition *p, log_offset offset, log_offset *target, log_offset *low,
                                  struct wake_list *wl)
 {

@@ -243,6 +243,17 @@ static inline void partition_want_sync_locked(struct partition *p)
 void partition_led_locked(struct partition *p, size_t bytes, size_t visible_bytes, time_ms now,
                           struct wake_list *wl);
 
+// Where the records on this disk begin. Those from the log start up to here can only be read from the object
+// store. p->log is not NULL.
+static inline log_offset partition_local_start_locked(const struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    log_offset start = plog_start_offset(p->log);
+    return start > p->state.log_start ? start : p->state.log_start;
+}
+// plog_advance_start for a new log start that the object store does not know. The caller must then save it.
+int partition_advance_start_locked(struct partition *p, log_offset start);
+
 // Adds appended batches to the tail. A reader that waits for records keeps its watch.
 static inline void partition_extend_tail_locked(struct partition *p, const struct slice *pieces,
                                                 unsigned count)

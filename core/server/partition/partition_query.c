@@ -6,7 +6,7 @@
 #include "core/base/arena.h"
 #include "core/server/partition/mirror/partition_mirror.h"
 #include "core/server/partition/partition_damage.h"
-#include "core/server/partition/tier/partition_tier.h"
+#include "core/server/partition/partition_priv.h"
 #include "core/server/request/error_map.h"
 #include "storage/compaction/compaction.h"
 #include "storage/repair/log_verify.h"

@@ -5,7 +5,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "core/server/partition/partition_query.h"
-#include "storage/tier/cache_file.h"
+#include "storage/chunk_file.h"
 
 #define COPIED_BYTES_MAX (64u << 10)   // one read of this costs about as much as eight of a header
 #define LARGE_BATCH_BYTES (8u << 10)   // from this average size on, only the headers are read
@@ -131,7 +131,7 @@ void share_reader_close(struct share_reader *r)
 
 bool share_reader_is_trusted(const struct share_reader *r, time_ms now)
 {
-    return r->memory || cache_file_memory(r->range.file) ||
+    return r->memory || chunk_file_bytes(r->range.file) ||
            file_trust_holds(r->range.file, r->range.pos, r->range.pos + r->range.len, now);
 }
 

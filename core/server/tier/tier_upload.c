@@ -4,6 +4,7 @@
 
 #include "core/base/mem.h"
 #include "core/server/partition/partition_damage.h"
+#include "storage/log/log_prepare.h"
 #include "storage/tier/segment_upload.h"
 
 #define SEGMENTS_PER_COMMIT 32         // small segments share the requests of a commit

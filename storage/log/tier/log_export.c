@@ -55,12 +55,6 @@ struct plog_backlog plog_backlog_of(const struct partition_log *log, log_offset 
     return b;
 }
 
-int plog_roll_unlocking(struct partition_log *log, time_ms now, struct mutex *lock, struct errmsg *msg)
-{
-    const struct segment *active = plog__active(log);
-    return active && active->size > 0 ? plog__roll_at_end(log, now, lock, msg) : 0;
-}
-
 // ---- one segment ----------------------------------------------------------------------------------------
 // The caller's I/O lock keeps the list of segments as it is while `lock` is released.
 static int read_aborted(struct partition_log *log, unsigned i, struct mutex *lock, struct txn_index *out,

@@ -26,8 +26,6 @@ struct plog_backlog {
 // Uses no disk. A log that is not loaded has no backlog.
 struct plog_backlog plog_backlog_of(const struct partition_log *log, log_offset from,
                                     struct plog_copy_lag lag, time_ms now);
-// Closes the active segment unless it is empty. `lock` is as in log_prepare.h. Slow.
-int plog_roll_unlocking(struct partition_log *log, time_ms now, struct mutex *lock, struct errmsg *msg);
 
 // A closed segment, usable without any lock. It must not be moved.
 struct plog_export {

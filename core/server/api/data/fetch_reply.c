@@ -13,7 +13,7 @@
 #include "core/server/partition/traffic.h"
 #include "core/server/request/request_conn.h"
 #include "core/server/request/request_stats.h"
-#include "storage/tier/cache_file.h"
+#include "storage/chunk_file.h"
 
 #define SENDFILE_FROM_BYTES (16u << 10) // below it one more system call costs more than the copy
 #define COPY_BYTES_MAX 2048             // up to it a copy costs less than two more pieces in the send
@@ -36,7 +36,7 @@ static void take_bytes(struct request *rq, const struct partition_read *r, parti
     }
     struct rope *rope = arena_alloc(&rq->arena, sizeof *rope);
     rope_init(rope);
-    struct chunk *downloaded = r->memory == NULL ? cache_file_memory(range->file) : NULL;
+    struct chunk *downloaded = r->memory == NULL ? chunk_file_bytes(range->file) : NULL;
     if (r->memory != NULL) {
         rope_add_chunk(rope, r->memory, range->pos, range->len);
     } else if (downloaded != NULL && range->len >= SENDFILE_FROM_BYTES) {

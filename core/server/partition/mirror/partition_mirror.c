@@ -11,7 +11,7 @@
 #include "core/replica_rules/mirror/mirror_rules.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/mirror/partition_mirror_priv.h"
-#include "core/server/partition/tier/partition_tier.h"
+#include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_write.h"
 #include "storage/log/log_damage.h"
 #include "storage/log/log_indexes.h"

@@ -247,15 +247,6 @@ void partition_tier_note_damage_locked(struct partition *p)
     partition_tier_review_locked(p, NULL);
 }
 
-// A checkpoint with the new local start, but without the saved log start, would look like lost segments.
-int partition_advance_start_locked(struct partition *p, log_offset start)
-{
-    MUST_HOLD(&p->lock);
-    if (p->tier != NULL && start > plog_start_offset(p->log))
-        plog_hold_start(p->log);
-    return plog_advance_start(p->log, start, NULL);
-}
-
 int partition_save_log_start_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);

@@ -41,13 +41,6 @@ static inline const struct remote_head *partition_head_locked(const struct parti
     MUST_HOLD(&p->lock);
     return p->tier != NULL && p->tier->head.id.sequence > 0 ? &p->tier->head : NULL;
 }
-// Offsets from the log start up to here can only be read from the store. p->log is not NULL.
-static inline log_offset partition_local_start_locked(const struct partition *p)
-{
-    MUST_HOLD(&p->lock);
-    log_offset start = plog_start_offset(p->log);
-    return start > p->state.log_start ? start : p->state.log_start;
-}
 // Whether the log starts in the store. Removing segments then leaves the log start where it is.
 bool partition_starts_remotely_locked(const struct partition *p);
 // Where the local log must begin because the store has dropped records that this replica had left to it, as
@@ -80,8 +73,6 @@ bool partition_lacks_epochs_locked(const struct partition *p);
 bool partition_has_lost_marker_locked(const struct partition *p, const struct producer_entry *e);
 // A repair has failed. Has local retention drop the damaged segments if the store has them.
 void partition_tier_note_damage_locked(struct partition *p);
-// plog_advance_start for a new log start that the head does not have. The caller must then save it.
-int partition_advance_start_locked(struct partition *p, log_offset start);
 // Makes the log start durable unless the head has it. Needs the I/O lock too; releases the other for the
 // disk.
 int partition_save_log_start_locked(struct partition *p);

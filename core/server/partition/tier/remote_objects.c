@@ -6,6 +6,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/tier/partition_tier.h"
+#include "storage/log/log_prepare.h"
 #include "storage/log/tier/log_prefix.h"
 #include "storage/tier/segment_upload.h"
 

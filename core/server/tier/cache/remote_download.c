@@ -4,6 +4,7 @@
 #include "core/base/mem.h"
 #include "core/server/tier/cache/remote_cache_priv.h"
 #include "storage/dir/log_dir.h"
+#include "storage/chunk_file.h"
 #include "storage/tier/cache_file.h"
 
 // The cache leaves this much of a disk free, so that its next review comes before the logs need the space.
@@ -81,7 +82,7 @@ static struct download_result download_chunk(struct remote_cache *c, struct cach
         file_trust_add(e->chunk.file, 0, bytes.len, node_wall(c->opts.node));
     if (result.err == 0 && result.dir < 0) {
         result.drop = !e->in_memory && !remote_cache__keep_in_memory(c, e);
-        e->chunk.file = result.drop ? NULL : cache_file_in_memory(buffer, bytes.len);
+        e->chunk.file = result.drop ? NULL : chunk_file_new(buffer, bytes.len);
     }
     chunk_unref(buffer);
     return result;

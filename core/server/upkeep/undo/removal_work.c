@@ -17,7 +17,7 @@
 #include "core/server/replica_manager/undo/replica_kept.h"
 #include "core/server/replica_manager/undo/replica_removed.h"
 #include "core/server/scheduler/scheduler.h"
-#include "storage/log/tier/log_export.h"
+#include "storage/log/log_prepare.h"
 #include "storage/undo/rebuilt_log.h"
 #include "storage/log/log_visit.h"
 
