@@ -8,7 +8,6 @@
 #include "core/base/types.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/replica_rules/divergence.h"
-#include "core/replica_rules/tier/remote_fit.h"
 
 // As a follower's limit of bytes for a partition, it asks for no records, not even for the first batch. A
 // leader of an earlier release takes it for 0.
@@ -20,6 +19,13 @@ enum follower_need {
     NEED_REDUNDANCY, // it has fewer in-sync replicas than it is meant to have
     NEED_MOVE,       // nothing: a move adds the replica
     NEEDS
+};
+
+// Whether a follower restarts its log where the object store ends, before its next fetch.
+enum remote_restart {
+    REMOTE_RESTART_NO,
+    REMOTE_RESTART_PREFERRED, // it fetches all the same if the store fails
+    REMOTE_RESTART_REQUIRED,
 };
 
 // What a follower sends in a fetch.

@@ -7,6 +7,7 @@
 #define KRAFT_REPLICA_TIER_REMOTE_FIT_H
 
 #include "core/protocol/remote_head.h"
+#include "core/replica_rules/follower.h"
 
 struct local_log {
     log_offset log_start, local_start, log_end;
@@ -26,12 +27,6 @@ enum remote_fit {
 };
 enum remote_fit remote_fit_of(const struct local_log *log, const struct remote_head *head);
 
-// Whether a follower restarts its log at the remote end before its next fetch.
-enum remote_restart {
-    REMOTE_RESTART_NO,
-    REMOTE_RESTART_PREFERRED, // it fetches all the same if the store fails
-    REMOTE_RESTART_REQUIRED,
-};
 enum remote_restart remote_restart_of(const struct local_log *log, const struct remote_head *head,
                                       bool in_sync);
 

@@ -22,7 +22,7 @@
 #include "core/server/partition/write_behind.h"
 #include "storage/log/log_indexes.h"
 #include "storage/log/log_reach.h"
-#include "storage/tier/cached_chunk.h"
+#include "storage/log/log.h"
 
 struct append_op;
 struct broker_env;
@@ -178,19 +178,19 @@ struct partition_read {
     int32_t throttled_ms;   // the records are delayed for this long; 0 not
     leader_epoch epoch;     // our leader epoch
     broker_id leader;       // leader that we know of
-    leader_epoch diverging_epoch; // -1 none
-    unsigned aborted_count;       // of `aborted`
-    log_offset diverging_end;     // end offset of `diverging_epoch`
-    log_offset high_watermark;    // -1 on error
-    log_offset last_stable;       // -1 on error
-    log_offset log_start;         // -1 on error
-    log_offset bound;             // where the reader's view ends
-    struct plog_range range;      // bytes; release it. len 0: nothing
-    struct plog_lack lack;        // the index that makes it cold, if any
-    log_offset cold_offset;       // where the cold read of the log begins
-    struct chunk_crcs crcs;       // of a cold `range` that is `from_store`
-    struct chunk *memory;         // `range` lies in it instead of a file
-    struct log_purge purge;       // at the moment of the read
+    leader_epoch diverging_epoch;   // -1 none
+    unsigned aborted_count;         // of `aborted`
+    log_offset diverging_end;       // end offset of `diverging_epoch`
+    log_offset high_watermark;      // -1 on error
+    log_offset last_stable;         // -1 on error
+    log_offset log_start;           // -1 on error
+    log_offset bound;               // where the reader's view ends
+    struct plog_range range;        // bytes; release it. len 0: nothing
+    struct plog_lack lack;          // the index that makes it cold, if any
+    log_offset cold_offset;         // where the cold read of the log begins
+    uint32_t crc_before, crc_after; // around a cold `range` that is `from_store`
+    struct chunk *memory;           // `range` lies in it instead of a file
+    struct log_purge purge;         // at the moment of the read
     struct {
         log_offset below, purge_below, clean_offset;
     } reach;                      // at that moment, as in struct log_reach

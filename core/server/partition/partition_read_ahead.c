@@ -6,6 +6,7 @@
 #include "core/server/partition/partition_priv.h"
 #include "storage/repair/log_patch.h"
 #include "storage/repair/log_read_ahead.h"
+#include "storage/tier/cached_chunk.h"
 
 #define STEPS_MAX 64 // of one job, each an index or the bytes; the next job goes on from there
 
@@ -52,7 +53,7 @@ void partition_read_ahead(struct partition *p, size_t max_bytes, bool committed,
         return;
     }
     if (cold->from_store) {
-        cached_chunk_verify(&cold->range, cold->crcs, now, out);
+        cached_chunk_verify(&cold->range, (struct chunk_crcs){cold->crc_before, cold->crc_after}, now, out);
         return;
     }
     struct plog_owner owner = partition_log_owner(p);

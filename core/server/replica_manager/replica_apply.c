@@ -15,7 +15,7 @@
 #include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_loss.h"
-#include "core/server/partition/mirror/partition_mirror.h"
+#include "core/metadata/mirror/mirrors.h"
 #include "core/server/partition/tier/partition_tier.h"
 #include "core/server/partition/partition_throttle.h"
 #include "core/server/partition/partition_unresolved.h"

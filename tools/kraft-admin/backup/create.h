@@ -4,8 +4,9 @@
 #define KRAFT_TOOLS_ADMIN_BACKUP_CREATE_H
 
 #include "core/protocol/gen/fetch_response.h"
-#include "core/replica_rules/mirror/mirror_rules.h"
 #include "tools/kraft-admin/backup/backup.h"
+
+struct mirror_response;
 
 #define FETCH_BY_ID 13 // the first version of Fetch that does not name topics
 

@@ -13,6 +13,7 @@
 #include "core/protocol/gen/fetch_request.h"
 #include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/backup/create.h"
+#include "core/replica_rules/mirror/mirror_rules.h"
 
 #define HELD_BYTES_MAX ((size_t)256 << 20) // half of it is reserved for topics that were overtaken
 #define REQUEST_BYTES_MAX ((size_t)16 << 20)

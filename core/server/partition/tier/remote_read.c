@@ -56,8 +56,11 @@ static void serve(struct remote_cache *cache, struct remote_query q, const struc
     const struct plog_range *range = &out->range;
     int err = cached_chunk_read(chunk, &read, &out->range);
     out->cold = out->from_store = err == ERR_AGAIN;
-    if (out->cold)
-        out->crcs = cached_chunk_crcs(chunk, range);
+    if (out->cold) {
+        struct chunk_crcs crcs = cached_chunk_crcs(chunk, range);
+        out->crc_before = crcs.before;
+        out->crc_after = crcs.after;
+    }
     if (err != 0 && !out->cold) {
         remote_cache_discard(cache, chunk);
         tell_waiting(out, 1, KE_NONE);
