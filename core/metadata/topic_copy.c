@@ -12,6 +12,12 @@ bool topic_is_or_was_copy(const struct image *image, struct uuid topic)
     return mirrored_topic_of(image, topic, &origin);
 }
 
+bool topic_is_in_drill(const struct image *image, struct uuid topic)
+{
+    struct mirrored_topic origin;
+    return mirrored_topic_of(image, topic, &origin) && origin.promotion == PROMOTION_DRILL;
+}
+
 bool topic_follows_source(const struct image *image, struct uuid topic)
 {
     struct mirrored_topic origin;

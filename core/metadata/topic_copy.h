@@ -11,6 +11,7 @@
 
 // Whether the topic is a copy, or a promoted one.
 bool topic_is_or_was_copy(const struct image *image, struct uuid topic);
+bool topic_is_in_drill(const struct image *image, struct uuid topic);
 // Whether its source decides on its records and its groups' offsets: it is read-only, or in a drill.
 bool topic_follows_source(const struct image *image, struct uuid topic);
 

@@ -10,7 +10,6 @@
 #include "core/base/hmap.h"
 #include "core/controller/undo/kept_topic.h"
 #include "core/controller/undo/position_reports.h"
-#include "core/metadata/mirror/mirrors.h"
 #include "core/metadata/topic_copy.h"
 #include "core/protocol/gen/report_history_request.h"
 #include "core/security/authorize.h"
@@ -222,11 +221,9 @@ static void leave_out_drills(const struct controller *c, struct positions *forme
                              struct offsets_change *change)
 {
     int32_t kept = 0;
-    for (int32_t i = 0; i < former->count; i++) {
-        struct mirrored_topic copy;
-        if (!mirrored_topic_of(c->image, former->items[i].topic, &copy) || copy.promotion != PROMOTION_DRILL)
+    for (int32_t i = 0; i < former->count; i++)
+        if (!topic_is_in_drill(c->image, former->items[i].topic))
             former->items[kept++] = former->items[i];
-    }
     if (kept < former->count)
         change->forward = change->back = 0;
     former->count = kept;
