@@ -2,8 +2,8 @@
 // Resolves a topic's configs before and after some edits, as a broker does, and compares what they keep.
 #include "core/config/cleanup_change.h"
 
-#include "core/config/cutoff_limit.h"
 #include "core/config/cleanup_pause.h"
+#include "core/config/cutoff_limit.h"
 #include "core/config/tier_config.h"
 #include "core/config/topic_config.h"
 

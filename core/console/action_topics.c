@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The actions that create, configure, empty and delete topics.
-#include "core/metadata/topic_copy.h"
 #include "core/metadata/protection.h"
+#include "core/metadata/topic_copy.h"
 #include "core/metadata/topic_name.h"
 #include "core/console/action.h"
 #include "core/monitor/reply.h"

@@ -6,8 +6,8 @@
 
 #include "core/config/check.h"
 #include "core/config/resolve.h"
-#include "core/metadata/formatted_defaults.h"
 #include "core/group/names.h"
+#include "core/metadata/formatted_defaults.h"
 #include "core/metadata/release.h"
 
 #define MINUTE_MS 60000

@@ -7,8 +7,8 @@
 #include "core/base/mem.h"
 #include "core/base/path.h"
 #include "core/server/active/quorum_search.h"
-#include "core/server/replica_manager/replica_manager.h"
 #include "core/server/controller_client/listener_check.h"
+#include "core/server/replica_manager/replica_manager.h"
 
 #define UNCLEAN_INTERVAL_MS 300000 // how often leaderless partitions are looked at, as in Kafka
 #define ANSWER_MS 5000             // a silent active controller is given up after this

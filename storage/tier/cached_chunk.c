@@ -5,8 +5,8 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "core/record/crc32c.h"
-#include "storage/format/batch_scan.h"
 #include "storage/chunk_file.h"
+#include "storage/format/batch_scan.h"
 
 #define MARK_INTERVAL_BYTES 8192U // one read of this size has every header between two marks
 

@@ -7,8 +7,8 @@
 #define KRAFT_STORAGE_TIER_HEAD_COPY_H
 
 #include "core/base/arena.h"
-#include "storage/tier/keys.h"
 #include "storage/store/store.h"
+#include "storage/tier/keys.h"
 
 struct remote_head_copy {
     struct remote_head head;  // as committed

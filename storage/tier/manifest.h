@@ -6,8 +6,8 @@
 #ifndef KRAFT_STORAGE_TIER_MANIFEST_H
 #define KRAFT_STORAGE_TIER_MANIFEST_H
 
-#include "storage/tier/keys.h"
 #include "storage/store/store.h"
+#include "storage/tier/keys.h"
 
 #define REMOTE_PAGE_ENTRIES 256 // segments of a full page
 #define REMOTE_PAGES_MAX 65536  // of a manifest: 16 million segments

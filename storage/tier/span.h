@@ -8,8 +8,8 @@
 #define KRAFT_STORAGE_TIER_SPAN_H
 
 #include "storage/format/txn_index.h"
-#include "storage/tier/keys.h"
 #include "storage/store/store.h"
+#include "storage/tier/keys.h"
 
 enum span_kind { SPAN_MANIFEST, SPAN_PAGE, SPAN_SEGMENT, SPAN_CHUNK };
 

@@ -4,8 +4,8 @@
 
 #include "core/config/check.h"
 #include "core/config/tier_config.h"
-#include "core/metadata/topic_copy.h"
 #include "core/metadata/tier_heads.h"
+#include "core/metadata/topic_copy.h"
 #include "core/metadata/topic_name.h"
 
 struct undo_facts undo_facts_by_configs(const struct image *image, const struct image_topic *t)

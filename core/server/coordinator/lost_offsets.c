@@ -2,8 +2,8 @@
 // Picks the offsets that are older than a loss, and sends one OffsetForLeaderEpoch for each topic and leader.
 #include "core/server/coordinator/lost_offsets.h"
 
-#include "core/metadata/topic_copy.h"
 #include "core/metadata/private_state.h"
+#include "core/metadata/topic_copy.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/gen/offset_for_leader_epoch_request.h"

@@ -3,8 +3,8 @@
 // diagram.
 #include "core/server/mirror/mirror_priv.h"
 
-#include "core/base/disk_room.h"
 #include "core/base/backoff.h"
+#include "core/base/disk_room.h"
 #include "core/base/mem.h"
 #include "core/metadata/mirror/copied.h"
 #include "core/metadata/release.h"

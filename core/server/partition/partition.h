@@ -20,9 +20,9 @@
 #include "core/server/partition/topic_rules.h"
 #include "core/server/partition/watch.h"
 #include "core/server/partition/write_behind.h"
+#include "storage/log/log.h"
 #include "storage/log/log_indexes.h"
 #include "storage/log/log_reach.h"
-#include "storage/log/log.h"
 
 struct append_op;
 struct broker_env;

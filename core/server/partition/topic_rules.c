@@ -4,8 +4,8 @@
 
 #include <stdio.h>
 #include "core/base/mem.h"
-#include "core/config/cleanup_pause.h"
 #include "core/config/check.h"
+#include "core/config/cleanup_pause.h"
 #include "core/config/topic_config.h"
 #include "core/controller/loss/restores.h"
 #include "core/metadata/backup_restores.h"

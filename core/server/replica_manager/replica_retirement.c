@@ -7,8 +7,8 @@
 #include "core/base/mem.h"
 #include "core/server/replica_manager/replica_aside.h"
 #include "core/server/replica_manager/replica_internal.h"
-#include "storage/undo/kept_log.h"
 #include "storage/aside/log_aside.h"
+#include "storage/undo/kept_log.h"
 
 #define NAME_BYTES (KEPT_TOPIC_BYTES + 16)
 

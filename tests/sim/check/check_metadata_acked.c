@@ -7,9 +7,9 @@
 // more at the end must have been taken back by an operation that was asked for; and nothing is in it that
 // nobody asked for. Unknown outcomes may be in it or not.
 #include <stdlib.h>
-#include "core/config/cleanup_pause.h"
 #include "core/base/arena.h"
 #include "core/base/assert.h"
+#include "core/config/cleanup_pause.h"
 #include "core/controller/autopilot/autopilot_state.h"
 #include "core/metadata/image.h"
 #include "core/metadata/mirror/mirrors.h"

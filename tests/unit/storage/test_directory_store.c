@@ -8,8 +8,8 @@
 
 #include "core/base/mem.h"
 #include "storage/store/directory_store.h"
-#include "storage/store/store_stats.h"
 #include "storage/small_file.h"
+#include "storage/store/store_stats.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/test_group.h"
 

@@ -12,8 +12,8 @@
 #include "core/base/mem.h"
 #include "core/protocol/gen/fetch_request.h"
 #include "core/protocol/kraft_tags.h"
-#include "tools/kraft-admin/backup/create.h"
 #include "core/replica_rules/mirror/mirror_rules.h"
+#include "tools/kraft-admin/backup/create.h"
 
 #define HELD_BYTES_MAX ((size_t)256 << 20) // half of it is reserved for topics that were overtaken
 #define REQUEST_BYTES_MAX ((size_t)16 << 20)

@@ -4,8 +4,8 @@
 
 #include "core/base/strbuf.h"
 #include "core/config/check.h"
-#include "core/config/cutoff_limit.h"
 #include "core/config/cleanup_pause.h"
+#include "core/config/cutoff_limit.h"
 #include "core/impact/undo/undo_outlook.h"
 #include "core/protocol/gen/describe_clients_request.h"
 #include "core/protocol/gen/describe_clients_response.h"

@@ -8,8 +8,8 @@
 // the ISR must have its minimum size, because below that a replica outside the ISR may become the next
 // leader.
 #include "core/base/hmap.h"
-#include "core/metadata/topic_copy.h"
 #include "core/metadata/protection.h"
+#include "core/metadata/topic_copy.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/delete_records_request.h"
 #include "core/protocol/gen/delete_records_response.h"

@@ -3,8 +3,8 @@
 #include "core/base/limits.h"
 #include "core/base/mem.h"
 #include "core/server/tier/cache/remote_cache_priv.h"
-#include "storage/dir/log_dir.h"
 #include "storage/chunk_file.h"
+#include "storage/dir/log_dir.h"
 #include "storage/tier/cache_file.h"
 
 // The cache leaves this much of a disk free, so that its next review comes before the logs need the space.

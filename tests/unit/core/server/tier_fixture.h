@@ -4,8 +4,8 @@
 #define KRAFT_TESTS_TIER_FIXTURE_H
 
 #include "core/server/tier/tier_figures.h"
-#include "storage/tier/footer.h"
 #include "storage/store/store_impl.h"
+#include "storage/tier/footer.h"
 #include "tests/unit/core/server/node_fixture.h"
 
 #define BUCKET_OBJECTS_MAX 4096

@@ -4,8 +4,8 @@
 // A pool verifies and appends them. The response waits until what was in the log before them is committed, so
 // the followers copy one request while the next one arrives. If the leader changes, the sender learns from
 // OFFSET_OUT_OF_RANGE where the new one's log ends.
-#include "core/metadata/backup_restores.h"
 #include "core/base/disk_room.h"
+#include "core/metadata/backup_restores.h"
 #include "core/protocol/gen/restore_batches_request.h"
 #include "core/protocol/gen/restore_batches_response.h"
 #include "core/replica_rules/mirror/mirror_rules.h"
