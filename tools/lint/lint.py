@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Checks what the tree promises about itself: rooms, purpose lines, licences, banned calls, retired words, file sizes.
+"""Checks what the tree promises about itself: rooms, features, purpose lines, licences, banned calls, retired words, file sizes.
 
 Usage: lint.py [--gen DIR] [--stamp FILE]    from anywhere; exits 1 with one line a finding.
 The table of rooms is the one in docs/architecture.md; generated headers (--gen) are held to it as well.
@@ -76,6 +76,13 @@ ADMIN_LAYERS = [['text'], ['session'], ['cluster', 'topics', 'records', 'groups'
 PARTITION_ROOMS = REPLICA_LAYERS + core('server/fetcher', 'server/isr', 'server/tier')
 PARTITION_PRIVATE = core('server/partition/partition_priv.h', 'server/partition/tier/partition_tier.h', 'server/replica_manager/replica_internal.h',
                          'server/upkeep/log_move.h', 'server/tier/tier_priv.h', 'server/replica_manager/undo/kept_review.h')
+# A feature's own files are in a folder of its name, or have one of these words in their names. FEATURE_USERS lists the others that use it.
+FEATURES = {'mirror': {'mirror', 'mirrors'}, 'undo': {'undo'}, 'tier': {'tier', 'tiering'}, 'backup': {'backup', 'backups'}}
+FEATURE_USERS = 'tools/lint/feature_users.txt'
+QUOTED_INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"', re.M)
+# clang-format starts the declaration or definition of a function in the first column.
+DECLARED = re.compile(r'^(?!typedef\b)(?:\w[^;{}()=#\n]*[ *])?([a-z]\w*)\((?!\*)', re.M)
+CALLED = re.compile(r'(?<![\w.>])([a-z]\w*)\(')
 
 # The C library and compiler headers that every room may use; anything with a system call behind it is apart.
 STDLIB = {'assert.h', 'ctype.h', 'errno.h', 'inttypes.h', 'limits.h', 'math.h', 'float.h', 'stdalign.h', 'stdarg.h', 'stdatomic.h',
@@ -164,9 +171,45 @@ def may_use(path: str, target: str) -> bool:
     return path.startswith(ADMIN) and own is not None and other is not None and other <= own
 
 
+def features_of(path: str) -> set[str]:
+    """The features that a file is part of. The generated messages belong to the protocol."""
+    *folders, name = path.split('/')
+    words = set(re.split(r'[_.]', name))
+    return {feature for feature, names in FEATURES.items() if (feature in folders or names & words) and 'gen' not in folders}
+
+
+def is_product_source(path: str) -> bool:
+    return path.endswith(('.c', '.h')) and not path.startswith('tests/')
+
+
+class Features:
+    """Who may use each feature: `table` is the text of FEATURE_USERS, and `headers` has the texts of the features' headers by path."""
+
+    def __init__(self, table: str = '', headers: dict[str, str] | None = None) -> None:
+        self.rows: dict[tuple[str, str], int] = {}  # (feature, path) -> line
+        feature = ''
+        for number, line in enumerate(map(str.strip, table.splitlines()), 1):
+            if line.startswith('['):
+                feature = line.strip('[]')
+            elif line and not line.startswith('#'):
+                self.rows[feature, line] = number
+        self.homes = {name: path for path, text in (headers or {}).items() for name in DECLARED.findall(strip(text))}
+
+    def used_by(self, path: str, text: str, code: str) -> dict[str, tuple[int, str]]:
+        """The other features that a file uses, each with the line and the header of a use. A call counts, whoever has included its header."""
+        own = set(DECLARED.findall(code))
+        uses = [(m.start(1), m[1]) for m in QUOTED_INCLUDE.finditer(text)]
+        uses += [(m.start(), self.homes[m[1]]) for m in CALLED.finditer(code)
+                 if m[1] in self.homes and m[1] not in own and may_use(path, self.homes[m[1]])]
+        return {feature: (text.count('\n', 0, at) + 1, header) for at, header in reversed(uses)
+                for feature in features_of(header) - features_of(path)}
+
+
 class Lint:
-    def __init__(self):
-        self.findings, self.notes = [], []
+    def __init__(self, features: Features | None = None) -> None:
+        self.findings: list[str] = []
+        self.notes: list[str] = []
+        self.features = features or Features()
 
     def fail(self, path, line, text):
         self.findings.append(f'{path}:{line}: {text}')
@@ -199,6 +242,22 @@ class Lint:
         for m in re.finditer(r'^#include "([^"]+)"', text, re.M):
             if not may_use(path, m.group(1)):
                 self.fail(path, text.count('\n', 0, m.start()) + 1, f'may not include {m.group(1)}; see ADMIN_LAYERS in tools/lint/lint.py')
+
+    def feature_uses(self, path: str, text: str, code: str) -> None:
+        used = self.features.used_by(path, text, code)
+        for feature in FEATURES:
+            row = self.features.rows.get((feature, path))
+            if feature in used and not row:
+                line, header = used[feature]
+                self.fail(path, line, f'may not use {header}: [{feature}] in {FEATURE_USERS} does not list this file; '
+                                      'see "Features" in docs/architecture.md')
+            elif row and feature not in used:
+                self.fail(FEATURE_USERS, row, f'{path} no longer uses [{feature}]; delete this row')
+
+    def feature_rows(self, paths: set[str]) -> None:
+        for (feature, path), row in self.features.rows.items():
+            if feature not in FEATURES or path not in paths or not is_product_source(path):
+                self.fail(FEATURE_USERS, row, f'there is no {path} in the product, or no feature [{feature}]; correct or delete this row')
 
     def calls(self, path, code, room):
         for number, line in enumerate(code.splitlines(), 1):
@@ -265,6 +324,7 @@ class Lint:
         self.calls(path, code, room)
         if not generated and not path.startswith('tests/'):
             self.words(path, code)
+            self.feature_uses(path, text, code)
         if path.startswith(('tests/sim/check/', 'tests/sim/load/')) and (found := re.search(r'counts\[(PLAN_|kind\])', code)):
             self.fail(path, code.count('\n', 0, found.start()) + 1, 'a fault anywhere in the run excuses nothing; use a row of check/excuses.c')
         if room:
@@ -287,7 +347,11 @@ def tracked() -> list[str]:
 def last_pass(stamp: str | None) -> float:
     """When these rules last passed, so that only files changed since then are read; 0 if they never did."""
     passed = os.path.getmtime(stamp) if stamp and os.path.exists(stamp) else 0
-    return passed if os.path.getctime(__file__) < passed else 0
+    return passed if max(os.path.getctime(__file__), os.path.getctime(os.path.join(TOP, FEATURE_USERS))) < passed else 0
+
+def read_features(paths: list[str]) -> Features:
+    headers = [path for path in paths if path.endswith('.h') and is_product_source(path) and features_of(path)]
+    return Features(Path(TOP, FEATURE_USERS).read_text(), {path: Path(TOP, path).read_text(errors='replace') for path in headers})
 
 def problems_without_a_case() -> list[str]:
     """The codes of the table of problems that no case of its test produces. A tree without tests has none."""
@@ -304,10 +368,12 @@ def main():
     args.add_argument('--gen', help='build directory whose generated sources are checked too')
     args.add_argument('--stamp', help='file to write when nothing was found')
     opts = args.parse_args()
-    lint = Lint()
     began = time.time() - 1  # file times are coarser than the clock
     passed = last_pass(opts.stamp)
-    for path in sorted(tracked()):
+    paths = sorted(tracked())
+    lint = Lint(read_features(paths))
+    lint.feature_rows(set(paths))
+    for path in paths:
         if path.endswith(('.c', '.h', '.py', '.sh', 'meson.build')) and os.path.getctime(os.path.join(TOP, path)) >= passed:
             with open(os.path.join(TOP, path), encoding='utf-8', errors='replace') as f:
                 text = f.read()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The lints notice a planted upward include, a hidden upward call and dead code."""
+"""The lints notice a planted upward include, an unlisted use of a feature, a hidden upward call and dead code."""
 import importlib
 import sys
 from pathlib import Path
@@ -38,6 +38,49 @@ def test_a_folder_may_include_only_what_is_below_it(low, high):
     assert check.findings == []
     check.file(f'{low}/b.c', f'{HEAD}#include "{high}/a.h"\n')
     assert [finding.split(' ')[0] for finding in check.findings] == [f'{low}/b.c:3:']
+
+
+MIRRORS = 'core/metadata/mirror/mirrors.h'
+LISTED = '# A comment.\n[mirror]\ncore/group/a.c\n'
+CALL = 'int a(void)\n{\n    return mirror_count();\n}\n'
+
+
+def feature_findings(path, text, table=''):
+    check = lint.Lint(lint.Features(table, {MIRRORS: 'int mirror_count(void);\n'}))
+    check.file(path, HEAD + text)
+    return [finding.split(' ')[0] for finding in check.findings]
+
+
+@pytest.mark.parametrize(('feature', 'header'), [
+    ('mirror', MIRRORS), ('undo', 'core/controller/undo/history.h'), ('tier', 'core/metadata/tier_heads.h'),
+    ('backup', 'core/metadata/backup_restores.h')])
+def test_only_a_listed_file_may_include_the_header_of_a_feature(feature, header):
+    text = f'#include "{header}"\n'
+    assert feature_findings('core/group/a.c', text, f'[{feature}]\ncore/group/a.c\n') == []
+    assert feature_findings('core/group/b.c', text, f'[{feature}]\ncore/group/a.c\n') == ['core/group/b.c:3:']
+    assert feature_findings('tools/kraft-admin/topics/a.h', text) == ['tools/kraft-admin/topics/a.h:3:']
+
+
+def test_a_feature_needs_a_row_only_for_another_feature():
+    text = f'#include "{MIRRORS}"\n'
+    for path in ('core/group/mirror/a.c', 'core/metrics/metrics_mirrors.c', 'tests/unit/a.c'):
+        assert feature_findings(path, text) == []
+    assert feature_findings('core/group/undo/a.c', text) == ['core/group/undo/a.c:3:']
+
+
+def test_a_call_of_a_feature_needs_a_row_without_an_include_too():
+    assert feature_findings('core/group/a.c', CALL) == ['core/group/a.c:5:']
+    assert feature_findings('core/group/a.c', CALL, LISTED) == []
+    assert feature_findings('core/group/a.c', 'static int mirror_count(void)\n{\n    return 0;\n}\n' + CALL) == []
+
+
+def test_a_row_must_go_with_the_last_use_or_with_its_file():
+    assert feature_findings('core/group/a.c', '// mirror_count() is not called.\n', LISTED) == [f'{lint.FEATURE_USERS}:3:']
+    check = lint.Lint(lint.Features(LISTED))
+    check.feature_rows({'core/group/a.c'})
+    assert check.findings == []
+    check.feature_rows({'core/group/b.c'})
+    assert [finding.split(' ')[0] for finding in check.findings] == [f'{lint.FEATURE_USERS}:3:']
 
 
 def test_a_function_that_is_declared_below_its_definition_is_found():
