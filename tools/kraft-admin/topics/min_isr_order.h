@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Orders a change of min.insync.replicas and a change of the replication factor, so that writes go on.
 //
-// Only a cluster with nodes before 0.4.0 needs this. Under their leaders, a new replica counts towards the
+// A cluster with brokers of Apache Kafka needs this. Under their leaders, a new replica counts towards the
 // limit from the start of its copy, but is in sync only at the end. So a limit above the replicas that a
 // partition has already is set last:
 //
