@@ -16,6 +16,7 @@ import monitoring
 import replicated
 import sites
 
+SITUATIONS = Path(kraft.TOP, 'tests/releases/situations')
 MACHINE_PATH = re.compile(rb'/(?:tmp|var|home|root|Users|work|workspace|build|mnt|media|srv|opt|run|usr|dev)/[\w./-]+')
 
 
@@ -41,7 +42,8 @@ def content_of(path: Path) -> bytes:
 def unpack(cluster: kraft.Cluster, archive: Path, *options: str) -> None:
     """Adds the archive's nodes to the cluster, and starts none. The options are those of tar."""
     subprocess.run(['tar', '-C', cluster.root, *options, '-xf', '-'], input=content_of(archive), check=True)
-    for number, home in enumerate(sorted(Path(cluster.root).glob('*/node*')), 1):
+    for home in sorted(Path(cluster.root).glob('*/node*')):
+        number = int(home.name.removeprefix('node'))
         text = (home / 'server.properties').read_text().replace('@DIR@', str(home))
         node = cluster.add(number, port=None if '@PORT1@' in text else port_of(number))
         node.data = str(home / 'data')

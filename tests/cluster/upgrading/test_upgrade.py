@@ -34,13 +34,13 @@ ELR = 'eligible.leader.replicas.version=1'
 
 
 def test_each_stored_release_has_its_row():
-    assert {path.parent.name for path in FIRST.stored.parent.glob('*/*.tar.xz')} == set(BY_NAME)
+    assert {path.parent.name for path in FIRST.stored.parent.glob('*/*.tar.xz')} == {*BY_NAME, stored.SITUATIONS.name}
 
 
-@pytest.mark.parametrize('release', RELEASES, ids=str)
-def test_no_stored_file_has_a_path_of_the_machine_that_made_it(release):
+@pytest.mark.parametrize('folder', [*(release.stored for release in RELEASES), stored.SITUATIONS], ids=lambda folder: folder.name)
+def test_no_stored_file_has_a_path_of_the_machine_that_made_it(folder):
     assert stored.machine_paths(b'\0\x13/tmp/kraft-x/node1\0') == {b'/tmp/kraft-x/node1'}
-    for path in release.stored.iterdir():
+    for path in folder.iterdir():
         found = stored.machine_paths(stored.content_of(path))
         assert not found, path
 
