@@ -76,7 +76,6 @@ for program in "$top"/bin/*; do ln "$top"/lib/ld-linux*.so* "$top/libexec/loader
 for package in $packages; do cp "/usr/share/doc/${package%:*}/copyright" "$top/share/licenses/${package%:*}"; done
 cp -r /usr/share/common-licenses "$top/share/licenses/common" # the texts that those files refer to
 cp -r LICENSE README.md SECURITY.md docs "$top/"
-deploy/forwarding-pages.sh "$top/docs"
 cp -r deploy/config/* deploy/monitoring deploy/make-secrets.sh "$top/share/examples/"
 sed 's|@bindir@|/opt/kraft/bin|g; s|@name@|server|g' deploy/systemd/kraft.service.in >"$top/share/examples/kraft.service"
 cp deploy/systemd/{sysusers,tmpfiles}.conf "$top/share/examples/"

@@ -17,7 +17,6 @@
 #include <sys/uio.h>
 #include <sys/utsname.h>
 #include <sys/vfs.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 #include "core/base/assert.h"
 #include "core/base/cpu_yield.h"
@@ -27,7 +26,6 @@
 #include "storage/vfs.h"
 #include "storage/vfs_memory.h"
 
-#define LABEL_NAME "user.kraft.first"
 #define SYS_CACHESTAT 451      // cachestat(2), Linux 6.5; the same number on every architecture
 #define MINCORE_PAGES 4096U    // asked about in one call
 #define IOV_CALL_MAX 1024      // IOV_MAX of Linux
@@ -146,15 +144,6 @@ static struct vfs_file *posix_file_new(struct vfs *fs, int fd)
     return &p->f;
 }
 
-// Release 0.3 notes a segment's first batch and last gap in an extended attribute. After a rollback it would
-// take a segment that has changed since for damaged.
-static void remove_old_label(int fd, const char *path)
-{
-    const char *name = strrchr(path, '/');
-    if (strstr(name ? name : path, ".log") && fgetxattr(fd, LABEL_NAME, NULL, 0) >= 0)
-        (void)fremovexattr(fd, LABEL_NAME);
-}
-
 static int posix_open(struct vfs *fs, const char *path, int flags, struct vfs_file **out, struct errmsg *msg)
 {
     int oflags = O_CLOEXEC | ((flags & VFS_WRITE) ? O_RDWR : O_RDONLY);
@@ -170,8 +159,6 @@ static int posix_open(struct vfs *fs, const char *path, int flags, struct vfs_fi
     while (fd < 0 && errno == EINTR);
     if (fd < 0)
         return posix_fail(msg, (flags & VFS_CREATE) ? "cannot create" : "cannot open", path);
-    if (flags & VFS_WRITE)
-        remove_old_label(fd, path);
     *out = posix_file_new(fs, fd);
     ((struct posix_file *)*out)->direct = (flags & VFS_DIRECT) && fcntl(fd, F_SETFL, O_DIRECT) == 0;
     ((struct posix_file *)*out)->background = flags & VFS_BACKGROUND;

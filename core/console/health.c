@@ -12,14 +12,6 @@
 
 #define SENTENCES_MAX 4 // of a problem whose findings do not add up; more of them are only counted
 
-// A broker before 0.4.0 reports only figures.
-static void examine_older_broker(struct problems *list, const struct view *v, const struct report *r)
-{
-    problems_of_stats(list, &r->stats, v->monitor->config->http.blocking_ms);
-    problems_of_tier(list, r->broker->id, &r->tier);
-    problems_of_damage_counts(list, r->broker->id, &r->stats);
-}
-
 // What the reports repeat of the findings before them is left out.
 static void examine(struct problems *list, const struct view *v)
 {
@@ -43,8 +35,6 @@ static void examine(struct problems *list, const struct view *v)
             problems_add(list, PROBLEM_BROKER_UNREACHABLE, OF_NODE(b->id), NULL);
         if (r && r->problems)
             problems_take_response(list, r->problems);
-        else if (r && r->answered)
-            examine_older_broker(list, v, r);
     }
     if (round->problems.answer)
         problems_take_response(list, round->problems.answer);

@@ -103,20 +103,6 @@ void problems_of_stats(struct problems *list, const struct kp_describe_broker_st
     }
 }
 
-void problems_of_damage_counts(struct problems *list, broker_id broker,
-                               const struct kp_describe_broker_stats_response *stats)
-{
-    struct finding damage = {.subject = OF_NODE(broker), .detail = ""};
-    damage.type = &problem_types[PROBLEM_UNREADABLE_RECORDS];
-    damage.count = stats->unrepairable_replicas;
-    if (damage.count > 0)
-        problems_merge(list, &damage);
-    damage.type = &problem_types[PROBLEM_DAMAGED_REPLICAS];
-    damage.count = (int64_t)stats->damaged_replicas - stats->unrepairable_replicas;
-    if (damage.count > 0)
-        problems_merge(list, &damage);
-}
-
 static void examine_tiered_topic(struct problems *list, broker_id broker,
                                  const struct kp_describe_tier_response_topic *t, bool store_is_usable)
 {

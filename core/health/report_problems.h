@@ -32,9 +32,6 @@ void problems_of_quorum(struct problems *list, const struct kp_describe_quorum_r
 // Disks, dead letters, and transactions that have been open for `blocking_ms`.
 void problems_of_stats(struct problems *list, const struct kp_describe_broker_stats_response *stats,
                        int64_t blocking_ms);
-// Only for older brokers, since it cannot name the partitions.
-void problems_of_damage_counts(struct problems *list, broker_id broker,
-                               const struct kp_describe_broker_stats_response *stats);
 void problems_of_tier(struct problems *list, broker_id broker, const struct kp_describe_tier_response *tier);
 // `merged`: the report joins those of all brokers that answer, so every partition should have a state.
 void problems_of_mirror(struct problems *list, const mirror_report *m, bool merged);

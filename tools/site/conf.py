@@ -7,7 +7,6 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).parent))
 import contents
-import forwarding
 
 project = 'Kraft'
 release = re.findall(r"^  version: '(.*)'", (contents.TOP / 'meson.build').read_text(encoding='utf-8'), re.M)[0]
@@ -40,11 +39,5 @@ def add_sidebar(_app: object, name: str, source: list[str]) -> None:
     source[0] += contents.sidebar(f'{name}.md', source[0])
 
 
-def add_forwarding_pages(app: Any, error: Exception | None) -> None:
-    if app.builder.name == 'html' and not error:
-        forwarding.write_pages(Path(app.outdir, 'docs'))
-
-
 def setup(app: Any) -> None:
-    app.connect('build-finished', add_forwarding_pages)
     app.connect('source-read', add_sidebar)

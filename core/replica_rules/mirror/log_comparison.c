@@ -162,7 +162,7 @@ static void advance(struct log_search *s)
 struct log_comparison *log_comparison_new(struct log_search *searches, size_t count, struct arena *arena)
 {
     for (struct log_search *s = searches; s < searches + count; s++) {
-        s->cut = s->cut_by_epoch = s->copied.end;
+        s->cut = s->copied.end;
         s->bytes = PARTITION_BYTES_MIN;
         begin_pass(s, PASS_EPOCH);
         advance(s);
@@ -279,7 +279,7 @@ static void take_end(struct log_search *s, log_offset end)
 static void take_epoch_end(struct log_search *s, const struct kp_fetch_response_partition_data *p)
 {
     if (p->diverging_epoch.epoch >= 0)
-        s->cut = s->cut_by_epoch = lower(s->cut, higher(p->diverging_epoch.end_offset, s->start));
+        s->cut = lower(s->cut, higher(p->diverging_epoch.end_offset, s->start));
     s->high = s->low;
 }
 

@@ -48,9 +48,8 @@ struct log_search {
     struct copied_range copied;
     log_offset start, end; // of the old source's log
 
-    const char *failure;     // why the search has not finished, or NULL
-    log_offset cut;          // where the logs part
-    log_offset cut_by_epoch; // after the first pass, which is where 0.4.0 cuts
+    const char *failure; // why the search has not finished, or NULL
+    log_offset cut;      // where the logs part
 
     enum search_pass pass;
     log_offset low, high;     // the offsets that the pass has yet to decide

@@ -9,7 +9,6 @@
 #include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <sys/wait.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 #include <linux/filter.h>
 #include <linux/magic.h>
@@ -519,23 +518,6 @@ static void the_file_cache_borrows_descriptors_and_gives_them_back(void **state)
     world_fini(&w);
 }
 
-// After a rollback, that release would compare the label with batches that it was not written for.
-static void a_file_that_is_opened_for_writing_loses_the_label_of_release_0_3(void **state)
-{
-    struct world w;
-    world_init(&w, 0);
-    vfs_file_unref(must_open(&w, "a.log", VFS_WRITE | VFS_CREATE));
-    if (setxattr(path(&w, "a.log"), "user.kraft.first", "old", 3, 0) != 0) {
-        world_fini(&w);
-        skip(); // the file system has no extended attributes
-    }
-    vfs_file_unref(must_open(&w, "a.log", VFS_READ));
-    assert_int_equal(getxattr(path(&w, "a.log"), "user.kraft.first", NULL, 0), 3);
-    vfs_file_unref(must_open(&w, "a.log", VFS_WRITE));
-    assert_int_equal(getxattr(path(&w, "a.log"), "user.kraft.first", NULL, 0), -1);
-    world_fini(&w);
-}
-
 TEST_GROUP("vfs")
 {
     const struct CMUnitTest tests[] = {
@@ -543,7 +525,6 @@ TEST_GROUP("vfs")
         cmocka_unit_test(a_missing_page_inside_a_range_is_noticed_without_cachestat),
         cmocka_unit_test(a_background_reader_gets_the_same_bytes),
         cmocka_unit_test(more_pieces_than_the_kernel_takes_are_written),
-        cmocka_unit_test(a_file_that_is_opened_for_writing_loses_the_label_of_release_0_3),
         cmocka_unit_test(errors_are_told_apart),
         cmocka_unit_test(names_are_listed_renamed_and_removed),
         cmocka_unit_test(a_lock_is_held_by_one),

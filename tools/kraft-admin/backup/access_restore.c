@@ -82,8 +82,7 @@ static int restore_user(struct admin *a, const json_t *user)
     if (error == KE_DUPLICATE_RESOURCE)
         (void)admin_refused(a, "note: user %s keeps the password that it has in this cluster", name);
     else if (error == KE_UNACCEPTABLE_CREDENTIAL)
-        return admin_refused(
-            a, "user %s: the controller refuses its keys. Users are restored by Kraft 0.6 or later", name);
+        return admin_refused(a, "user %s: the controller refuses its keys. Only Kraft restores users", name);
     else if (error != KE_NONE)
         return admin_refusal(a, credential.name, error, r.results[0].error_message);
     return ADMIN_OK;

@@ -88,9 +88,6 @@ static int sort_cb(void *data, const struct store_entry *entry)
     struct snapshot_name name;
     struct run_note_name note;
     bool is_abandoned = entry->modified > 0 && entry->modified < e->now - ABANDONED_MS;
-    if (o.kind == OBJECT_OLD_NOTE && !is_abandoned)
-        return err_set(&e->a->err, ERR_BUSY, "a backup of Kraft 0.5 may be running. If none is, delete %s",
-                       entry->key);
     if (o.kind == OBJECT_PARTIAL && is_abandoned && !is_replaced(e, &o)) {
         int err = expiry_delete(e, entry->key);
         if (err == 0)

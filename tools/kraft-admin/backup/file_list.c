@@ -278,7 +278,7 @@ int file_list_flush(struct file_list_writer *w, struct errmsg *why)
         return 0;
     struct strbuf text = {0}, frame = {0};
     json_t *list = json_pack("{s:o}", "topics", w->topics);
-    location_begin_json(LOCATION_FORMAT_SHARED, list, &text);
+    location_begin_json(list, &text);
     location_seal(&text);
     location_compress(strbuf_slice(&text), &frame);
     int err = text.len > LOCATION_JSON_BYTES_MAX

@@ -59,9 +59,9 @@ static int add_cb(const char *bytes, size_t len, void *out)
     return 0;
 }
 
-void location_begin_json(enum location_format format, const json_t *members, struct strbuf *out)
+void location_begin_json(const json_t *members, struct strbuf *out)
 {
-    strbuf_printf(out, "{\"format\":%d,", (int)format);
+    strbuf_printf(out, "{\"format\":%d,", LOCATION_FORMAT);
     (void)json_dump_callback(members, add_cb, out, JSON_COMPACT | JSON_EMBED);
 }
 
@@ -79,7 +79,7 @@ int location_unseal(struct slice text, json_t **out, struct errmsg *why)
     *out = is_intact ? json_loadb((const char *)text.data, text.len, JSON_ALLOW_NUL, NULL) : NULL;
     if (!*out)
         return err_set(why, ERR_CORRUPT, "its manifest is damaged");
-    if (json_integer_value(json_object_get(*out, "format")) > LOCATION_FORMAT_SHARED)
+    if (json_integer_value(json_object_get(*out, "format")) > LOCATION_FORMAT)
         return err_set(why, ERR_UNSUPPORTED, "a later release has written it; use that one's kraft-admin");
     return 0;
 }

@@ -19,12 +19,7 @@
 // A run relies on that for only so long. The difference allows for clocks, slow puts and late listings.
 #define LOCATION_TRUSTED_MS (3 * LOCATION_HOUR_MS)
 
-// An object has the first format that can say what it holds, so that 0.6.0 reads a small location, and
-// refuses any other instead of deleting files that it cannot see.
-enum location_format {
-    LOCATION_FORMAT_PLAIN = 1,
-    LOCATION_FORMAT_SHARED = 2, // it names file lists (file_list.h), or its manifests are compressed
-};
+#define LOCATION_FORMAT 2 // format 1 is the same without file lists (file_list.h) and compressed manifests
 
 struct location_key {
     char text[STORE_KEY_BYTES];
@@ -51,7 +46,7 @@ static inline bool location_is_damage(int err)
 
 // A sealed JSON object ends with a line that has the CRC-32C of all bytes before it.
 // It begins with its format and `members` on one line, and more members may follow.
-void location_begin_json(enum location_format format, const json_t *members, struct strbuf *out);
+void location_begin_json(const json_t *members, struct strbuf *out);
 void location_seal(struct strbuf *out);
 // ERR_CORRUPT, or ERR_UNSUPPORTED for a later format. *out is the caller's in any case.
 int location_unseal(struct slice text, json_t **out, struct errmsg *why);

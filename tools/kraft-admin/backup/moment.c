@@ -76,7 +76,7 @@ static int hold(struct attempt *t)
 {
     for (size_t i = 0; i < t->brokers.count; i++) {
         if (kclient_version(t->a->client->brokers[i].conn, KP_API_HOLD_COMMITS, -1) < 0) {
-            backup_note(t->m->left_out, MAY_BE_TORN ", since not all brokers run Kraft 0.6 or later");
+            backup_note(t->m->left_out, MAY_BE_TORN ", since not all brokers run Kraft");
             return 0;
         }
     }
@@ -243,8 +243,8 @@ static bool have_same_leaders(const struct kp_metadata_response *a, const struct
     return same == count;
 }
 
-// While a coordinator moves, no broker may list its groups, and none reports an error. Apache Kafka and older
-// releases do not say what their lists cover, so the leaders must have stayed the same meanwhile.
+// While a coordinator moves, no broker may list its groups, and none reports an error. Apache Kafka does
+// not say what its lists cover, so the leaders must have stayed the same meanwhile.
 static int read_groups(struct attempt *t)
 {
     struct kp_metadata_request q = {.topics = arena_zalloc(&t->a->arena, sizeof *q.topics),

@@ -6,7 +6,7 @@
 #include "tools/kraft-admin/session/asking.h"
 
 // One broker with a store is enough: the controller and `health` name a node that lacks it, whereas a topic
-// that came back without its tier would go unnoticed. A broker that is too old for the question has none, and
+// that came back without its tier would go unnoticed. A broker that does not know the question has none, and
 // a user who may not ask it may not restore either.
 static int ask_for_store(struct admin *a, bool *found)
 {

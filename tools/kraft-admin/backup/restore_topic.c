@@ -233,7 +233,7 @@ static int ask_controller(struct job *j, enum step step, json_t *effective)
                        : r.error_code != KE_UNKNOWN_TOPIC_ID && kafka_error_is_retriable(r.error_code)) &&
              admin_retry(a, &since_ms));
     if (err == ERR_UNSUPPORTED)
-        return admin_refused(a, "a restore needs a cluster whose nodes all run Kraft 0.5 or later");
+        return admin_refused(a, "a restore needs a cluster whose nodes all run Kraft");
     if (err != 0)
         return admin_failed(a, err);
     if (r.error_code == KE_INVALID_CONFIG && step == STEP_VALIDATE && inherits_tier(j)) {

@@ -47,21 +47,6 @@ static void add_partition(const struct series_partition *p, struct strbuf *out)
     strbuf_add_str(out, "]}");
 }
 
-// Releases before 0.7.0 commit all of "groups" as offsets, which would turn a share group into a consumer
-// group. So share groups are stored under a key that those releases ignore.
-static void part_groups(json_t *head)
-{
-    json_t *all = json_object_get(head, "groups"), *others = json_object(), *shares = json_object();
-    for (void *it = json_object_iter(all); it; it = json_object_iter_next(all, it)) {
-        json_t *rows = json_object_iter_value(it);
-        json_object_set(series_is_share_group(rows) ? shares : others, json_object_iter_key(it), rows);
-    }
-    json_object_set_new(head, "groups", others);
-    if (json_object_size(shares) > 0)
-        json_object_set(head, "share_groups", shares);
-    json_decref(shares);
-}
-
 void series_encode(const struct series *s, struct strbuf *out)
 {
     char id[UUID_TEXT_BYTES], topic_id[UUID_TEXT_BYTES];
@@ -71,13 +56,11 @@ void series_encode(const struct series *s, struct strbuf *out)
         json_pack("{s:s, s:s, s:s, s:I, s:i, s:O, s:O, s:O}", "topic", s->topic, "series_id", id, "topic_id",
                   topic_id, "taken_ms", (json_int_t)s->taken, "replication_factor", s->replication_factor,
                   "configs", s->configs, "defaults", s->defaults, "groups", s->groups);
-    part_groups(head);
     if (s->follows_cluster)
         json_object_set_new(head, "follows_cluster", json_true());
-    bool has_lists = json_array_size(s->lists) > 0;
-    if (has_lists)
+    if (json_array_size(s->lists) > 0)
         json_object_set(head, "lists", s->lists);
-    location_begin_json(has_lists ? LOCATION_FORMAT_SHARED : LOCATION_FORMAT_PLAIN, head, out);
+    location_begin_json(head, out);
     json_decref(head);
     strbuf_add_str(out, ",\n\"partitions\":[");
     for (int32_t i = 0; i < s->partitions_count; i++) {
@@ -202,7 +185,7 @@ static bool read_manifest(struct series *s, json_t *in, const json_t *lists)
         !uuid_parse(slice_str(topic_id), &s->topic_id) || factor < 1 || factor > INT16_MAX ||
         !json_is_object(configs) || !json_is_object(groups) || json_array_size(partitions) == 0)
         return false;
-    (void)json_object_update(groups, json_object_get(in, "share_groups"));
+    (void)json_object_update(groups, json_object_get(in, "share_groups")); // 0.7.0 keeps them apart
     s->taken = taken;
     s->replication_factor = (int16_t)factor;
     s->follows_cluster = json_is_true(json_object_get(in, "follows_cluster"));

@@ -273,11 +273,7 @@ json_t *snapshot_row(const struct snapshot *s)
 void snapshot_begin(struct snapshot *s, struct object_store *store, const struct snapshot_name *name,
                     json_t *head)
 {
-    *s = (struct snapshot){.store = store,
-                           .name = *name,
-                           .head = head,
-                           .topics = json_object(),
-                           .format = LOCATION_FORMAT_PLAIN};
+    *s = (struct snapshot){.store = store, .name = *name, .head = head, .topics = json_object()};
     json_object_set_new(head, "topics", s->topics);
 }
 
@@ -297,7 +293,6 @@ static void end_frame(struct snapshot *s)
         json_pack("[II]", (json_int_t)s->manifests.len, (json_int_t)(s->frames.len - before)));
     s->manifests_at += s->manifests.len;
     strbuf_clear(&s->manifests);
-    s->format = LOCATION_FORMAT_SHARED;
 }
 
 int snapshot_add_topic(struct snapshot *s, struct series *series, struct errmsg *why)
@@ -312,8 +307,6 @@ int snapshot_add_topic(struct snapshot *s, struct series *series, struct errmsg 
     strbuf_fini(&text);
     if (s->manifests.len >= FRAME_BYTES)
         end_frame(s);
-    if (json_array_size(series->lists) > 0)
-        s->format = LOCATION_FORMAT_SHARED;
     series_narrow(series);
     for (int32_t i = 0; i < series->partitions_count; i++) {
         add_to(s->head, "records", series->partitions[i].records);
@@ -329,7 +322,7 @@ static int put_sealed(const struct snapshot *s, const char *folder, const json_t
 {
     struct strbuf text = {0};
     struct rope body;
-    location_begin_json(s->format, members, &text);
+    location_begin_json(members, &text);
     location_seal(&text);
     rope_init(&body);
     rope_add_static(&body, strbuf_slice(&text));

@@ -42,7 +42,6 @@ struct snapshot {
     uint64_t manifests_at;
     // Of one that is being written.
     struct strbuf frames;
-    enum location_format format;
     bool is_in_doubt; // its put has failed without a refusal
 };
 
@@ -61,7 +60,7 @@ void snapshot_share_lists(struct snapshot *s, struct file_list_reader *lists); /
 int snapshot_read_topic(struct snapshot *s, const char *topic, struct series **out, struct errmsg *why);
 int snapshot_read_access(const struct snapshot *s, json_t **out, struct errmsg *why); // NULL if it has none
 bool snapshot_is_complete(const struct snapshot *s); // its run has not failed in any part
-bool snapshot_is_limited(const struct snapshot *s);  // rights or old brokers have left something out
+bool snapshot_is_limited(const struct snapshot *s);  // rights or Kafka's brokers have left something out
 json_t *snapshot_row(const struct snapshot *s);      // for the output of a command
 
 // Takes over `head`, which has "cluster_id", and the arrays of text "selection", "left_out" and "failed".

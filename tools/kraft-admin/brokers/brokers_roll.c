@@ -105,7 +105,7 @@ static int by_turn(const void *a, const void *b)
     return (x->facts.id > y->facts.id) - (x->facts.id < y->facts.id);
 }
 
-// The id that a broker and a separate controller share; -1 if there is none. Controllers before 0.5.0 do not
+// The id that a broker and a separate controller share; -1 if there is none. Kafka's controllers do not
 // list that. But a combined node takes the metadata from its own voter, so a broker that fetches it beside a
 // running voter of its id is another process.
 static node_id find_shared_id(struct admin *a, const quorum_state *s)

@@ -21,8 +21,6 @@ static bool ask(struct damage_survey *s, struct surveyed_replica *r,
     request.partition_index = s->index;
     if (*problem || b->problem)
         *problem = *problem ? *problem : b->problem;
-    else if (kclient_version(b->conn, KP_API_DESCRIBE_DAMAGE, 0) != 0)
-        *problem = "it runs an older release";
     else if (kclient_call(b->conn, KP_API_DESCRIBE_DAMAGE, 0, &request, &r->answer, &a->arena, &a->err) != 0)
         *problem = arena_printf(&a->arena, "%s", a->err.text);
     else if (r->answer.error_message.len > 0)

@@ -93,15 +93,13 @@ static const char *since_text(struct arena *arena, const struct inventory_broker
     return f ? "never caught up with this leader" : NULL;
 }
 
-// A controller of release 0.2.0 remembers only its last removal of each broker.
 static struct kp_describe_replicas_response_removal forced_removal(const partition_info *p,
                                                                    const struct inventory_broker *b)
 {
     for (int32_t i = 0; i < p->removals_count; i++)
         if (p->removals[i].broker_id == b->info.broker_id)
             return p->removals[i];
-    return (struct kp_describe_replicas_response_removal){.reason = b->info.removal_reason,
-                                                          .age_ms = b->info.removal_age_ms};
+    return (struct kp_describe_replicas_response_removal){0};
 }
 
 // Adds why the replica left the ISR. The leader and the controller know that of their own removals, and a new

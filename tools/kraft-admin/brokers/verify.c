@@ -40,7 +40,7 @@ static void connect_brokers(struct verify *v)
         b->conn = known->conn;
         known->conn = NULL;
         if (kclient_version(b->conn, KP_API_VERIFY_REPLICAS, 0) != 0)
-            b->problem = "it is Apache Kafka or a Kraft older than 0.2.0, which cannot verify replicas";
+            b->problem = "it is Apache Kafka or an older Kraft, which cannot verify replicas";
     }
 }
 

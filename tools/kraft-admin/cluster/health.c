@@ -2,20 +2,18 @@
 // kraft-admin health: one verdict on the controllers, brokers, disks and partitions.
 //
 // It lists the problems that the nodes report, and those that a client can see by itself. The latter are all
-// that there is for Apache Kafka and for Kraft before 0.4.0. What it cannot look at, for want of a right or
-// because a node is too old, a proxy hides Kraft's own requests or another site is silent, it lists as not
-// checked. That does not change the exit status.
+// that there is for Apache Kafka. What it cannot look at, for want of a right or because a node runs Kafka, a
+// proxy hides Kraft's own requests or another site is silent, it lists as not checked. That does not change
+// the exit status.
 #include "core/health/down_nodes.h"
 #include "core/health/lost_racks.h"
 #include "core/health/problems_wire.h"
 #include "core/health/report_problems.h"
-#include "core/protocol/gen/describe_broker_stats_request.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_log_dirs_response.h"
 #include "core/protocol/gen/describe_problems_request.h"
-#include "core/protocol/gen/describe_tier_request.h"
 #include "core/protocol/gen/list_partition_reassignments_request.h"
 #include "core/protocol/gen/list_partition_reassignments_response.h"
 #include "core/protocol/gen/reach_report.h"
@@ -43,7 +41,7 @@ struct health {
     json_t *report;        // of the last check; NULL if no server answered
     bool may_describe;     // the user may describe the cluster
     broker_id relay;       // has answered DescribeProblems in this check; -1: none has
-    bool has_kraft;        // a broker of any release of Kraft has answered in this check
+    bool has_kraft;        // a broker of Kraft has answered in this check
     bool has_missed;       // a broker could not be asked in this check
     json_t *moving;        // table of the partitions that are being moved, with their "adding" replicas
     struct problems found; // by the last check
@@ -151,15 +149,13 @@ static bool ask_controller(struct health *h)
     struct kp_describe_problems_response r = {0};
     h->asked_ms = kclient_now_ms();
     int rc = admin_call_within(h->a, ADMIN_OPTIONAL, KP_API_DESCRIBE_PROBLEMS, &q, &r);
-    if (rc == ERR_UNSUPPORTED && h->relay >= 0) // an older broker cannot forward it
+    if (rc == ERR_UNSUPPORTED && h->relay >= 0) // Kafka's broker cannot forward it
         rc = admin_call_node(h->a, h->relay, KP_API_DESCRIBE_PROBLEMS, -1, &q, &r);
     if (rc == ERR_UNSUPPORTED || (rc == 0 && r.error_code == KE_UNSUPPORTED_VERSION)) {
         if (h->has_kraft) // a cluster of Apache Kafka has no more to tell
             leave_unchecked(
                 h, "controller_problems", -1,
-                rc ? "lost records and what else the controllers know, because no broker runs 0.4.0 or later"
-                   : "lost records and what else the controllers know, because the active one does not run "
-                     "0.4.0 or later");
+                "lost records and what else the controllers know, because the active one does not tell");
         return false;
     }
     if (rc == ERR_RESET && proxy_has_closed(h->a->client->first)) {
@@ -173,15 +169,6 @@ static bool ask_controller(struct health *h)
     problems_take_response(&h->found, &r);
     report_survival(h, &r);
     return rc == 0 && r.error_code == KE_NONE;
-}
-
-// Such a broker only counts its damaged replicas, and only for a user with the rights of a node.
-static void ask_for_damage(struct health *h, broker_id id)
-{
-    const struct kp_describe_broker_stats_request q = {0};
-    struct kp_describe_broker_stats_response r;
-    if (admin_call_node(h->a, id, KP_API_DESCRIBE_BROKER_STATS, -1, &q, &r) == 0 && r.error_code == KE_NONE)
-        problems_of_damage_counts(&h->found, id, &r);
 }
 
 static int ask_for_log_dirs(struct health *h, broker_id id)
@@ -201,35 +188,14 @@ static int ask_for_log_dirs(struct health *h, broker_id id)
     return 0;
 }
 
-// These return an error of the call, or 0 with the broker's own error in *error.
-static int ask_older_broker(struct health *h, broker_id id, int16_t *error)
-{
-    int rc = ask_for_log_dirs(h, id);
-    if (rc != 0)
-        return rc;
-    ask_for_damage(h, id);
-    const struct kp_describe_tier_request all = {.topic = SLICE_NULL};
-    struct kp_describe_tier_response tier;
-    rc = admin_call_node(h->a, id, KP_API_DESCRIBE_TIER, -1, &all, &tier);
-    if (rc != 0)
-        return rc == ERR_UNSUPPORTED ? 0 : rc;
-    *error = tier.error_code;
-    if (tier.error_code == KE_NONE)
-        problems_of_tier(&h->found, id, &tier);
-    return 0;
-}
-
-static int check_older_broker(struct health *h, broker_id id, int16_t *error)
+// One that lacks DescribeProblems. An outdated Kraft must not pass for Kafka, which has no more to tell.
+static int check_stock_broker(struct health *h, broker_id id)
 {
     struct kclient_conn *conn;
     int rc = kclient_node(h->a->client, id, &conn, &h->a->err);
-    if (rc == 0 && kclient_version(conn, KP_API_DESCRIBE_REPLICAS, -1) >= 0) {
-        h->has_kraft = true;
-        leave_unchecked(
-            h, "broker_problems", id,
-            arena_printf(&h->a->arena, "most problems of broker %d, which runs a release before 0.4.0", id));
-    }
-    return rc == 0 && h->may_describe ? ask_older_broker(h, id, error) : rc;
+    if (rc == 0 && kclient_version(conn, KP_API_DESCRIBE_REPLICAS, -1) >= 0)
+        return err_set(&h->a->err, ERR_UNSUPPORTED, "it runs Kraft before 0.7.0; use its own kraft-admin");
+    return rc == 0 && h->may_describe ? ask_for_log_dirs(h, id) : rc;
 }
 
 static bool is_behind_proxy(struct health *h, broker_id id)
@@ -247,6 +213,7 @@ static int check_hidden_broker(struct health *h, broker_id id)
     return h->may_describe ? ask_for_log_dirs(h, id) : 0;
 }
 
+// Returns an error of the call, or 0 with the broker's own error in *error.
 static int take_problems(struct health *h, const struct kclient_node_call *call, int16_t *error)
 {
     broker_id id = call->node;
@@ -255,7 +222,7 @@ static int take_problems(struct health *h, const struct kclient_node_call *call,
     if (rc == ERR_RESET && is_behind_proxy(h, id))
         return check_hidden_broker(h, id);
     if (rc != 0)
-        return rc == ERR_UNSUPPORTED ? check_older_broker(h, id, error) : rc;
+        return rc == ERR_UNSUPPORTED ? check_stock_broker(h, id) : rc;
     h->relay = id;
     h->has_kraft = true;
     if (r.error_code != KE_CLUSTER_AUTHORIZATION_FAILED)

@@ -8,27 +8,19 @@
 #include "tools/kraft-admin/session/asking.h"
 #include "tools/kraft-admin/text/units.h"
 
-#define SAMPLE_MS 1000 // before 0.6, a broker's rates cover the time since it was last asked
-
 // A broker that fails is named, and the others are still listed.
 static int take_report(struct admin *a, const struct kclient_node_call *call, client_report *out)
 {
     broker_id id = call->node;
     int err = admin_answer(a, call, out);
     if (err == ERR_UNSUPPORTED)
-        return admin_refused(a, "broker %d cannot list its clients; that needs Kraft 0.3.0", id);
+        return admin_refused(a, "broker %d cannot list its clients; that needs Kraft", id);
     if (err != 0)
         return admin_refused(a, "broker %d: %s", id, a->err.text);
     if (out->error_code != KE_NONE)
         return admin_refusal(a, slice_str(arena_printf(&a->arena, "broker %d", id)), out->error_code,
                              SLICE_NULL);
     return ADMIN_OK;
-}
-
-static bool needs_sample(const client_report *r)
-{
-    return r->readers_count < 0 || (r->clients_count > 0 && !r->clients[0].detailed) ||
-           (r->readers_count > 0 && !r->readers[0].detailed);
 }
 
 static void add_report(struct client_tally tallies[CLIENT_ROLES], const client_report *r, const char *topic)
@@ -42,7 +34,6 @@ static int collect(struct admin *a, const struct kp_metadata_response *m, const 
 {
     int status = ADMIN_OK;
     const struct kp_describe_clients_request request = {.topic = slice_str(topic)};
-    struct kclient_calls calls = {.arena = &a->arena};
     struct client_tally tallies[CLIENT_ROLES];
     for (enum client_role role = 0; role < CLIENT_ROLES; role++)
         client_tally_init(&tallies[role], &a->arena, SIZE_MAX);
@@ -52,24 +43,8 @@ static int collect(struct admin *a, const struct kp_metadata_response *m, const 
          call; call = call->next) {
         if (take_report(a, call, &report) != ADMIN_OK)
             status = ADMIN_REFUSED;
-        else if (needs_sample(&report))
-            (void)kclient_calls_add(&calls, call->node, KP_API_DESCRIBE_CLIENTS, &request);
         else
             add_report(tallies, &report, topic);
-    }
-    if (calls.first)
-        sleep_ms(SAMPLE_MS);
-    for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call;
-         call = call->next) {
-        if (take_report(a, call, &report) != ADMIN_OK) {
-            status = ADMIN_REFUSED;
-            continue;
-        }
-        if (report.readers_count < 0)
-            (void)admin_refused(
-                a, "warning: broker %d does not tell who fetches or is throttled; that needs Kraft 0.5.0",
-                call->node);
-        add_report(tallies, &report, topic);
     }
     for (enum client_role role = 0; role < CLIENT_ROLES; role++)
         all[role] = client_tally_finish(&tallies[role]);

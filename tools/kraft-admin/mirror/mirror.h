@@ -103,7 +103,6 @@ bool mirror_takes_topic(const mirror_report *m, struct slice name); // by its pa
 // Reads an option in seconds. False: a usage error was printed.
 bool mirror_read_ms(struct admin *a, const char *option, int64_t least_ms, int64_t otherwise_ms,
                     int32_t *out);
-int mirror_check_upgraded(struct admin *a, const char *name); // the cluster can store switches
 // No ACL is copied while a site is in a drill. The text says so if one of its mirrors is; else NULL.
 const char *mirror_find_drill(struct admin *a, const mirrors_report *site);
 // Begins a switch of the selection. The caller has filled in the action and what else that needs.

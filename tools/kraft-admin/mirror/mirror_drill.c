@@ -4,8 +4,8 @@
 #include "tools/kraft-admin/mirror/mirror_takeover.h"
 #include "tools/kraft-admin/session/dry_run.h"
 #include "tools/kraft-admin/session/group_client.h"
+#include "tools/kraft-admin/session/releases.h"
 #include "tools/kraft-admin/text/units.h"
-#include "tools/kraft-admin/topics/configs.h"
 
 #define REWIND_MS_MIN 15000 // that a discard waits for the groups, which need no source
 
@@ -113,31 +113,6 @@ static int check_forks(struct admin *a, const mirror_report *m, const mirror_top
         if (p->waited || p->shared_epoch == 0)
             return admin_refused(a, "nothing was changed: partition " SLICE_FMT "-%d %s", SLICE_ARG(t->name),
                                  p->partition_index, p->waited ? DISCARD_OF_ORIGINAL : DISCARD_OF_ADDED);
-    return ADMIN_OK;
-}
-
-// A drill uploads nothing, but a promoted topic may at any moment. Beside a node that cannot cut a tier, it
-// would then be read-only without following its source.
-static int check_tiers(struct admin *a, const mirror_report *m)
-{
-    const char *lacking = releases_find_lacking(releases_read(a), CAPABILITY_TIER_CUTS, &a->arena);
-    for (const mirror_topic_report *t = m->topics; lacking && t < m->topics + m->topics_count; t++) {
-        if (mirror_report_is_drill(t))
-            continue;
-        const char *name = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(t->name));
-        struct slice tiered;
-        int status = admin_report(
-            a, configs_value(a, ADMIN_NEEDED, CONFIG_RESOURCE_TOPIC, name, "remote.storage.enable", &tiered));
-        if (status != ADMIN_OK)
-            return status;
-        if (slice_equal_str(tiered, "true"))
-            return admin_refused(
-                a,
-                "nothing was changed: topic %s is tiered, so taking back its promotion needs "
-                "Kraft 0.7 or later on every node, but %s. Upgrade this cluster, or leave the "
-                "topic out with --topics",
-                name, lacking);
-    }
     return ADMIN_OK;
 }
 
@@ -302,7 +277,7 @@ static int discard_unless_read(struct admin *a, json_t *active_groups)
     for (int32_t i = 0; status == ADMIN_OK && i < m->topics_count; i++)
         status = check_forks(a, m, &m->topics[i]);
     if (status == ADMIN_OK && args_flag(&a->args, "force"))
-        status = check_tiers(a, m);
+        status = releases_refuse_outdated(a, "this cluster");
     if (!groups_are_at_rest(a, m, active_groups))
         status = ADMIN_REFUSED;
     if (status != ADMIN_OK)

@@ -7,12 +7,10 @@
 #include "core/config/resolve.h"
 #include "core/metadata/mirror/mirror_configs.h"
 #include "core/metadata/mirror/mirror_old_rows.h"
-#include "core/metadata/release.h"
 #include "core/metadata/mirror/seen_configs.h"
 #include "core/protocol/gen/describe_configs_response.h"
 #include "core/protocol/gen/describe_copied_request.h"
 #include "core/protocol/gen/describe_copied_response.h"
-#include "core/protocol/kraft_tags.h"
 #include "core/replica_rules/mirror/log_comparison.h"
 #include "tools/kraft-admin/mirror/mirror_takeover.h"
 #include "tools/kraft-admin/session/group_client.h"
@@ -292,49 +290,6 @@ static void compare_logs(struct planner *p, struct original *o)
                      SLICE_ARG(o->copy->name), s->index, s->failure);
 }
 
-static struct releases source_releases(struct planner *p)
-{
-    if (!p->releases.told.data)
-        p->releases = releases_read(p->source);
-    return p->releases;
-}
-
-static bool source_compares(struct planner *p)
-{
-    struct slice told = source_releases(p).told;
-    bool compares = true;
-    for (int32_t i = 0; i < p->all.brokers_count; i++) {
-        struct slice release = kp_tag_find_release(told, p->all.brokers[i].node_id);
-        compares &= release.len > 0 && !slice_equal_str(release, release_name(RELEASE_0_4));
-    }
-    return compares;
-}
-
-// A tail that is still local can be uploaded before the cut, and the tier can have the beginning of a
-// transaction that was open at the fork. Beside an old node the partition would then be stuck, unreadable and
-// uncut, after the switch. So every tail of a tiered topic needs a source that can cut its tier.
-static void require_tier_cuts(struct planner *p, const struct original *o, partition_id index)
-{
-    const char *lacking = releases_find_lacking(source_releases(p), CAPABILITY_TIER_CUTS, &p->source->arena);
-    if (lacking)
-        plan_say(p, "obstacles",
-                 SLICE_FMT
-                 "-%d is tiered and has a tail, which needs Kraft 0.7 or later on every node of the "
-                 "source, but %s. Upgrade the source, or leave the topic out with --topics",
-                 SLICE_ARG(o->copy->name), index, lacking);
-}
-
-// Earlier releases cut at the fork whatever lies below it, and empty a compacted log that has a tail.
-static void require_comparing_source(struct planner *p, const struct original *o, partition_id index)
-{
-    if (!source_compares(p))
-        plan_say(p, "obstacles",
-                 SLICE_FMT
-                 "-%d may differ below the fork, and only Kraft 0.5 or later sets those records aside. "
-                 "Upgrade the source, or leave the topic out with --topics",
-                 SLICE_ARG(o->copy->name), index);
-}
-
 // Returns where the source's log will end.
 static log_offset plan_cut(struct planner *p, const struct original *o, int32_t at)
 {
@@ -348,10 +303,6 @@ static log_offset plan_cut(struct planner *p, const struct original *o, int32_t 
                  SLICE_FMT "-%d has not stored its fork yet; it needs a leader and enough in-sync replicas",
                  SLICE_ARG(name), index);
     bool compacted = has_config(&o->configs, "cleanup.policy", "compact");
-    if ((cut < search->cut_by_epoch && cut < end) || (search->failure && compacted && cut < end))
-        require_comparing_source(p, o, index);
-    if (cut > search->cut_by_epoch && !source_compares(p))
-        cut = search->cut_by_epoch;
     if (cut < 0 || cut >= end)
         return end;
     if (cut < fork)
@@ -371,8 +322,6 @@ static log_offset plan_cut(struct planner *p, const struct original *o, int32_t 
                             (json_int_t)cut, "records", (json_int_t)records, "bytes",
                             mirror_number(estimate_bytes(p, o, at, records)), "copied_anew", anew, "uploaded",
                             uploaded));
-    if (tiered)
-        require_tier_cuts(p, o, index);
     return cut;
 }
 

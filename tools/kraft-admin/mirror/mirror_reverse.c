@@ -10,6 +10,7 @@
 #include "core/metadata/mirror/mirror_configs.h"
 #include "tools/kraft-admin/mirror/mirror_takeover.h"
 #include "tools/kraft-admin/session/group_client.h"
+#include "tools/kraft-admin/session/releases.h"
 #include "tools/kraft-admin/text/units.h"
 
 #define CLOSE_BEHIND_MS 3000
@@ -68,15 +69,9 @@ static int check_source(struct admin *source, struct reversal *r)
         return admin_refused(source,
                              "the source is Apache Kafka or an older Kraft, which cannot mirror. Stop its "
                              "producers and run 'kraft-admin mirror promote'");
-    if ((status = admin_report(source, mirror_survey(source, r->name, &all))) != ADMIN_OK)
+    if ((status = admin_report(source, mirror_survey(source, r->name, &all))) != ADMIN_OK ||
+        (status = releases_refuse_outdated(source, "the source")) != ADMIN_OK)
         return status;
-    if (!all.stores_switches)
-        return admin_refused(
-            source,
-            "nothing was changed: the source has nodes of Kraft 0.3, which neither undo a switch nor keep "
-            "what a failback cuts off. Upgrade it and run this again. Or stop its producers, run 'mirror "
-            "promote %s' here, and then 'mirror create %s --failback' there",
-            r->name, r->name);
     const mirror_report *m = mirror_report_find(&all, slice_str(r->name));
     bool fits = m && (m->source_cluster_id.len == 0 || slice_equal(m->source_cluster_id, r->cluster_id));
     if (m && !fits && !mirror_is(m, MIRROR_PROMOTED))
@@ -441,7 +436,7 @@ static int reverse(struct admin *a)
     if (r.mirror->topics_count == 0)
         return admin_refused(a, "mirror %s has no topics yet; see 'kraft-admin mirror status %s'", r.name,
                              r.name);
-    if ((status = mirror_check_upgraded(a, r.name)) != ADMIN_OK ||
+    if ((status = releases_refuse_outdated(a, "this cluster")) != ADMIN_OK ||
         (status = mirror_select(a, r.mirror, &r.selection)) != ADMIN_OK)
         return status;
     r.mirror = mirror_narrow(a, r.mirror, &r.selection);
@@ -459,7 +454,6 @@ static const struct args_option options[] = {
     MIRROR_NAME_OPTION,
     MIRROR_TOPICS_OPTION,
     {"keep", NULL, "the source keeps the records that this cluster has deleted"},
-    {"saved", NULL, NULL},
     {"deadline", "SECONDS", "after which both clusters undo an unfinished switch (default: as --wait)"},
     MIRROR_SOURCE_OPTIONS,
     {"address", "HOST:PORT",

@@ -287,7 +287,7 @@ json_t *mirror_check_health(struct admin *a, struct problems *list)
 {
     mirrors_report all;
     if (mirror_survey_checked(a, NULL, &all).failed || all.mirrors_count == 0)
-        return NULL; // Kafka or an older Kraft; the other checks report a broker that does not answer
+        return NULL; // Kafka; the other checks report a broker that does not answer
     json_t *mirrors = json_array();
     for (const mirror_report *m = all.mirrors; m < all.mirrors + all.mirrors_count; m++) {
         json_array_append_new(mirrors, summary_json(m));

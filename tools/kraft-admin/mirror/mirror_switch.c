@@ -98,18 +98,6 @@ bool mirror_read_ms(struct admin *a, const char *option, int64_t least_ms, int64
     return true;
 }
 
-int mirror_check_upgraded(struct admin *a, const char *name)
-{
-    mirrors_report cluster;
-    int status = admin_report(a, mirror_survey(a, name, &cluster));
-    return status != ADMIN_OK || cluster.stores_switches
-               ? status
-               : admin_refused(
-                     a, "nothing was changed: this needs Kraft 0.4 or later on every node. Until then, "
-                        "'mirror promote' works for a whole mirror, and 'mirror create --failback' at its "
-                        "source");
-}
-
 const char *mirror_find_drill(struct admin *a, const mirrors_report *site)
 {
     for (const mirror_report *m = site->mirrors; m < site->mirrors + site->mirrors_count; m++)
@@ -128,8 +116,7 @@ int mirror_begin(struct admin *a, const char *name, const struct mirror_selectio
     q->name = slice_str(name);
     q->topics = s->names;
     q->topics_count = s->count;
-    int status = q->action >= MIRROR_PROMOTE_TOPICS ? mirror_check_upgraded(a, name) : ADMIN_OK;
-    return status == ADMIN_OK ? mirror_send(a, q, switch_id) : status;
+    return mirror_send(a, q, switch_id);
 }
 
 const char *mirror_until_switched(struct admin *a, const mirror_report *m, void *data, bool *hopeless)

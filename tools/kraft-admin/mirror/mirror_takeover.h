@@ -9,7 +9,6 @@
 #include "tools/kraft-admin/security/acls.h"
 #include "tools/kraft-admin/mirror/mirror.h"
 #include "tools/kraft-admin/session/inventory.h"
-#include "tools/kraft-admin/session/releases.h"
 
 typedef struct kp_metadata_response_metadata_response_topic listed_topic;
 
@@ -31,7 +30,6 @@ struct planner {
     struct hmap seen[COPIED_KINDS]; // struct seen_row by name
     struct inventory sizes;         // of the source
     bool measured;
-    struct releases releases; // of the source's nodes, once they are needed
 };
 
 // ---- mirror_plan.c

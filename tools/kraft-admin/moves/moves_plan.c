@@ -405,7 +405,7 @@ static void report_brokers(const struct draft *d, json_t *report)
     }
 }
 
-// Before 0.4.0, min.insync.replicas is capped by the number of all replicas, which a move raises before the
+// Under Kafka, min.insync.replicas is capped by the number of all replicas, which a move raises before the
 // ISR grows. Returns whether it has warned.
 static bool warn_of_write_pauses(const struct draft *d)
 {

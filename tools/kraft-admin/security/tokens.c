@@ -37,12 +37,12 @@ static int refusal(struct admin *a, const char *subject, int16_t error)
          "log in by SASL or with a certificate, and not with a token"},
         {KE_DELEGATION_TOKEN_AUTHORIZATION_FAILED,
          "this needs the operation create-tokens on the owner, from an ACL, or a super user"},
-        {KE_DELEGATION_TOKEN_OWNER_MISMATCH, "only the token's owner and its renewers may do this; from "
-                                             "Kraft 0.4.0 on, a super user can expire it"},
+        {KE_DELEGATION_TOKEN_OWNER_MISMATCH, "only the token's owner and its renewers may do this, but a "
+                                             "super user can expire it if the controllers run Kraft"},
         {KE_DELEGATION_TOKEN_NOT_FOUND, "it was removed, or the nodes' delegation.token.secret.key differs"},
         {KE_INVALID_REQUEST, "the token has too many renewers, or its names are too long"},
         {KE_POLICY_VIOLATION, "there are too many tokens; expire some"},
-        {KE_UNSUPPORTED_VERSION, "tokens need release 0.3.0 on all nodes, and metadata.version 3.6-IV2"},
+        {KE_UNSUPPORTED_VERSION, "tokens need metadata.version 3.6-IV2"},
     };
     const char *advice = NULL;
     for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++)
@@ -289,7 +289,7 @@ void tokens_report_end(struct admin *a, const struct kp_describe_delegation_toke
             (void)admin_refused(
                 a,
                 "warning: the delegation token %s of %s may still log in; use kraft-admin tokens "
-                "expire as one of its renewers, or as a super user once the controllers run Kraft 0.4.0",
+                "expire as one of its renewers, or as a super user once the controllers run Kraft",
                 AUDIT_TEXT(t->token_id), AUDIT_TEXT(t->principal_name));
     }
 }

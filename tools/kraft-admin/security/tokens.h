@@ -8,7 +8,7 @@
 
 // The tokens that the user owns or has requested, as far as the caller may see them. Never fails.
 void tokens_of_user(struct admin *a, struct slice user, struct kp_describe_delegation_token_response *out);
-// After the user's deletion, says of each whether it has ended. An older controller and Apache Kafka keep
+// After the user's deletion, says of each whether it has ended. The controllers of Apache Kafka keep
 // them, so it tries to expire them first.
 void tokens_report_end(struct admin *a, const struct kp_describe_delegation_token_response *tokens);
 

@@ -5,7 +5,7 @@
 
 #include "tools/kraft-admin/session/admin.h"
 
-// Apache Kafka and older releases cannot be asked, and have no guard against lock-outs either.
+// Apache Kafka cannot be asked, and has no guard against lock-outs either.
 bool trial_is_possible(const struct admin *a);
 // Notes a request for the next trial_run. `subject` starts the message of its refusal.
 void trial_add(struct admin *a, int api_key, const void *request, struct slice subject);

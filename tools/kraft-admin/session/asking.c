@@ -85,9 +85,7 @@ struct kclient_retries admin_retries(struct admin *a, struct admin_patience pati
 
 void admin_ask_activity(struct kclient_calls *calls, broker_id broker)
 {
-    // An older broker lists the clients of the topic instead, so the request names one that cannot exist.
-    static const struct kp_describe_clients_request request = {.topic = {(const uint8_t *)".", 1},
-                                                               .activity = true};
+    static const struct kp_describe_clients_request request = {.activity = true};
     (void)kclient_calls_add(calls, broker, KP_API_DESCRIBE_CLIENTS, &request);
 }
 

@@ -2,28 +2,12 @@
 // Asks the cluster for the releases of its nodes.
 #include "tools/kraft-admin/session/releases.h"
 
+#include "core/metadata/release.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/kraft_tags.h"
-#include "tools/kraft-admin/session/asking.h"
 
 enum { ENDPOINT_BROKERS = 1, ENDPOINT_CONTROLLERS = 2 };
-
-static struct slice ask_others(struct admin *a, const struct kp_describe_cluster_request *q,
-                               const struct kp_describe_cluster_response *listing)
-{
-    struct slice told = SLICE_NULL;
-    struct kclient_calls calls = {.arena = &a->arena, .limits.dial_ms = ADMIN_OPTIONAL_DIAL_MS};
-    for (int32_t i = 0; i < listing->brokers_count; i++)
-        (void)kclient_calls_add(&calls, listing->brokers[i].broker_id, KP_API_DESCRIBE_CLUSTER, q);
-    for (const struct kclient_node_call *call = kclient_calls_run(a->client, &calls); call;
-         call = call->next) {
-        struct kp_describe_cluster_response r;
-        if (slice_is_null(told) && admin_answer(a, call, &r) == 0)
-            told = kp_tag_get(&r.unknown_tags, KP_TAG_RELEASES);
-    }
-    return told;
-}
 
 struct releases releases_read(struct admin *a)
 {
@@ -41,8 +25,6 @@ struct releases releases_read(struct admin *a)
     if (!is_kraft || kclient_call(conn, KP_API_DESCRIBE_CLUSTER, -1, &q, &r, &a->arena, &unused) != 0)
         return found;
     found.told = kp_tag_get(&r.unknown_tags, KP_TAG_RELEASES);
-    if (slice_is_null(found.told) && is_broker)
-        found.told = ask_others(a, &q, &r);
     return found;
 }
 
@@ -51,14 +33,22 @@ json_t *releases_json(struct releases releases, node_id id)
     return admin_text(kp_tag_find_release(releases.told, id));
 }
 
-const char *releases_find_lacking(struct releases releases, enum capability what, struct arena *arena)
+// Today's nodes do not run beside outdated ones. So if one of today's is listed, an outdated entry is the
+// registration of a node that was stopped before the upgrade.
+int releases_refuse_outdated(struct admin *a, const char *cluster)
 {
-    if (slice_is_null(releases.told))
-        return "no broker has told which releases the nodes run";
-    for (int16_t level = RELEASE_FIRST; !release_can(level, what); level++) {
-        node_id id = kp_tag_find_node_of_release(releases.told, release_name(level));
+    static const char *const outdated[] = {"0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"};
+    struct slice told = releases_read(a).told;
+    if (kp_tag_find_node_of_release(told, release_name(RELEASE_CURRENT)) >= 0)
+        return ADMIN_OK;
+    const char *why = slice_is_null(told) ? "it has not told which releases its nodes run" : NULL;
+    for (size_t i = 0; !why && i < sizeof outdated / sizeof *outdated; i++) {
+        node_id id = kp_tag_find_node_of_release(told, outdated[i]);
         if (id >= 0)
-            return arena_printf(arena, "node %d runs %s", id, release_name(level));
+            why = arena_printf(&a->arena, "node %d runs %s. Upgrade it first", id, outdated[i]);
     }
-    return NULL;
+    if (!why)
+        return ADMIN_OK;
+    return admin_refused(a, "nothing was changed: every node of %s must run Kraft 0.7.0 or later, but %s",
+                         cluster, why);
 }

@@ -4,19 +4,17 @@
 #ifndef KRAFT_TOOLS_ADMIN_RELEASES_H
 #define KRAFT_TOOLS_ADMIN_RELEASES_H
 
-#include "core/metadata/release.h"
 #include "tools/kraft-admin/session/admin.h"
 
 struct releases {
     struct slice told; // the value of KP_TAG_RELEASES; null if no node tells
 };
 
-// Prints nothing and cannot fail. Apache Kafka and releases up to 0.3.0 do not tell, so during an upgrade it
-// asks further brokers.
+// Prints nothing and cannot fail. Apache Kafka does not tell.
 struct releases releases_read(struct admin *a);
 json_t *releases_json(struct releases releases, node_id id); // null if the node's release is unknown
-// A clause that names a Kraft node without the capability, or says that the releases are unknown; else NULL.
-// As in release_cluster_can, controllers and stopped brokers count.
-const char *releases_find_lacking(struct releases releases, enum capability what, struct arena *arena);
+// For commands that cut a log, which a release before 0.7.0 would cut at the wrong offset or leave stuck.
+// `cluster` names it in the error. Returns ADMIN_OK, or an exit code after printing that.
+int releases_refuse_outdated(struct admin *a, const char *cluster);
 
 #endif

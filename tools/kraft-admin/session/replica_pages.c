@@ -38,8 +38,7 @@ struct admin_result replica_pages_read(struct admin *a, struct admin_patience pa
             request.from_topic = UUID_ZERO;
             continue;
         }
-        // A page with brokers is a first one: a controller of an older release may have taken over.
-        if (page.error_code || uuid_is_zero(request.from_topic) || page.brokers_count > 0) {
+        if (page.error_code || uuid_is_zero(request.from_topic)) {
             *out = page;
             room = 0;
         } else {

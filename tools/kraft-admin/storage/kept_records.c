@@ -308,7 +308,7 @@ static void take_tails(struct admin *a, struct kept_records *k)
 
 // ---- all entries
 
-// Controllers before 0.7.0 name no partitions, and those of Apache Kafka have no history.
+// The controllers of Apache Kafka have no history.
 void kept_records_find(struct admin *a, struct kept_records *k)
 {
     const struct kp_describe_history_request q = {.id = -1, .with_kept_partitions = true};

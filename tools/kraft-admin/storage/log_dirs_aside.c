@@ -64,7 +64,7 @@ struct admin_result log_dirs_add_aside(struct admin *a, const struct kclient_nod
         if (json_integer_value(json_object_get(row, "broker")) == broker)
             fill_row(row, broker, find_dir(&response, json_string_value(json_object_get(row, "directory"))));
     }
-    if (err != 0 && err != ERR_UNSUPPORTED) // Apache Kafka and earlier releases do not have the API
+    if (err != 0 && err != ERR_UNSUPPORTED) // Apache Kafka does not have the API
         return admin_failure(a, "broker %d did not list what is set aside: %s", broker, a->err.text);
     return dir_problems(a, &response);
 }

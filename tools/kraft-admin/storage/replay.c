@@ -42,16 +42,11 @@ static void catch_signal(int number)
         (void)sigaction(number, &action, NULL);
 }
 
-static bool is_wanted(const struct replay *c, enum batch_outcome outcome)
-{
-    return outcome == BATCH_VISIBLE || (outcome == BATCH_UNDECIDED && c->tail.overrides.undecided);
-}
-
 static int replay_batch(struct replay *c, const uint8_t *batch, log_offset from, log_offset to,
                         enum batch_outcome outcome)
 {
     struct admin *a = c->producer.a;
-    bool wanted = is_wanted(c, outcome);
+    bool wanted = outcome == BATCH_VISIBLE;
     struct record_iter it;
     struct record r;
     int err = 0, status = ADMIN_OK;
@@ -116,7 +111,7 @@ static bool is_shared(const struct replay *c, const struct record *r)
 static void visit_held(struct replay *c, const struct batch_files *files, bool watches)
 {
     for (struct batch_cursor at = {0}; batch_files_next(files, &at);) {
-        if (batch_is_control(at.batch) || !is_wanted(c, batch_files_outcome(files, &at)))
+        if (batch_is_control(at.batch) || batch_files_outcome(files, &at) != BATCH_VISIBLE)
             continue;
         log_offset from = find_start(c, files, &at);
         struct record_iter it;
@@ -263,7 +258,7 @@ static int open_transaction(struct replay *c, const struct batch_files *files)
     bool needed = false;
     while (!needed && batch_files_next(files, &at))
         needed = batch_is_transactional(at.batch) && !batch_is_control(at.batch) &&
-                 is_wanted(c, batch_files_outcome(files, &at));
+                 batch_files_outcome(files, &at) == BATCH_VISIBLE;
     if (!needed)
         return ADMIN_OK;
     const char *id =
@@ -284,14 +279,12 @@ static int send_files(struct replay *c, const struct batch_files *files)
     int status = ADMIN_OK;
     c->tail.files = files;
     replay_held_init(&c->held);
-    if (c->tail.fork >= 0 && !c->dry_run && !c->tail.overrides.no_transaction)
+    if (c->tail.fork >= 0 && !c->dry_run)
         status = open_transaction(c, files);
     if (status == ADMIN_OK && c->missing_only)
         status = find_held(c, files);
     if (status == ADMIN_OK && c->tail.fork >= 0)
         status = replay_tail_find_newer(&c->tail);
-    if (c->tail.overrides.placement == PLACEMENT_HASH)
-        c->producer.only = -1;
     if (status == ADMIN_OK)
         status = producer_open(&c->producer);
     if (status == ADMIN_OK && c->tail.fork >= 0 && !c->dry_run) {
@@ -358,10 +351,8 @@ int replay_carry_out(struct admin *a, const struct replay_order *order, struct r
     c.dry_run = order->dry_run;
     c.missing_only = true;
     c.sum = sum;
-    if (order->spares_newer) {
+    if (order->spares_newer)
         c.tail.fork = order->fork;
-        c.tail.overrides.placement = PLACEMENT_UNCHANGED; // only a promotion shows added partitions
-    }
     int status = replay_tail_open(&c.tail, order->names, order->files->files_count);
     if (status == ADMIN_OK)
         status = send_files(&c, order->files);
@@ -374,29 +365,12 @@ int replay_carry_out(struct admin *a, const struct replay_order *order, struct r
 
 // ---- the command
 
-static int read_overrides(struct admin *a, struct replay_overrides *out)
-{
-    static const char *const placements[] = {
-        [PLACEMENT_HASH] = "hash", [PLACEMENT_SAME] = "same", [PLACEMENT_UNCHANGED] = "unchanged"};
-    *out = (struct replay_overrides){.undecided = args_flag(&a->args, "include-undecided"),
-                                     .overwrite = args_flag(&a->args, "overwrite"),
-                                     .overwrite_older = args_flag(&a->args, "overwrite-older"),
-                                     .force = args_flag(&a->args, "force"),
-                                     .no_transaction = args_flag(&a->args, "no-transaction")};
-    for (enum placement p = PLACEMENT_HASH; p <= PLACEMENT_UNCHANGED; p++)
-        if (args_is(&a->args, "placement", placements[p]))
-            out->placement = p;
-    if (args_flag(&a->args, "placement") && out->placement == PLACEMENT_UNKNOWN)
-        return admin_usage(a, "--placement is hash, same or unchanged");
-    return ADMIN_OK;
-}
-
 // A log that is copied anew leaves what lay in front of its tail beside it. Those operands are dropped.
 static int check_operands(struct admin *a)
 {
     struct args *args = &a->args;
     struct cutoff_name name;
-    bool has_tail = false, has_start = args_flag(args, "from") || args_flag(args, "fork");
+    bool has_tail = false, has_start = args_flag(args, "from");
     for (int i = 0; i < args->words_count; i++)
         has_tail |= replay_file_is(args->words[i], ASIDE_TAIL, &name);
     int kept = 0;
@@ -424,9 +398,6 @@ static int replay(struct admin *a)
     if (!c.producer.topic)
         return ADMIN_USAGE;
     if (!args_number(&a->args, "partition", 0, INT32_MAX, -1, &partition) ||
-        !args_number(&a->args, "transaction-timeout", 1, INT32_MAX / 1000, c.transaction_seconds,
-                     &c.transaction_seconds) ||
-        !args_number(&a->args, "fork", 0, INT64_MAX, -1, &c.tail.fork) ||
         !args_number(&a->args, "from", 0, INT64_MAX, 0, &c.from) ||
         !args_number(&a->args, "to", 0, INT64_MAX, INT64_MAX, &c.to))
         return admin_usage(a, "%s", a->args.error);
@@ -435,7 +406,7 @@ static int replay(struct admin *a)
     if (c.missing_only && partition < 0)
         return admin_usage(a, "--missing-only needs --partition");
     int status = check_operands(a);
-    if (status != ADMIN_OK || (status = read_overrides(a, &c.tail.overrides)) != ADMIN_OK)
+    if (status != ADMIN_OK)
         return status;
     c.producer.only = c.tail.partition = (int32_t)partition;
     status = replay_tail_open(&c.tail, a->args.words, a->args.words_count);
@@ -458,24 +429,11 @@ static const struct args_option options[] = {
     {0},
 };
 
-static const struct args_option unlisted[] = {
-    {"include-undecided", NULL, ""},
-    {"overwrite", NULL, ""},
-    {"overwrite-older", NULL, ""},
-    {"force", NULL, ""},
-    {"no-transaction", NULL, ""},
-    {"placement", "HOW", ""},
-    {"fork", "OFFSET", ""},
-    {"transaction-timeout", "SECONDS", ""},
-    {0},
-};
-
 const struct admin_verb replay_verbs[] = {
     {{.name = "replay",
       .flags = ADMIN_CHANGES,
       .purpose = "produce the records of cutoff files or segments again",
       .options = options,
-      .unlisted = unlisted,
       .operands = "FILE...",
       .details =
           "Records keep their key, value, headers and timestamp, and get new offsets. Aborted records and "

@@ -53,8 +53,6 @@ int replay_tail_open(struct replay_tail *t, char *const *names, int count)
     for (int i = 0; i < count; i++) {
         struct cutoff_name name;
         bool is_tail = replay_file_is(names[i], ASIDE_TAIL, &name);
-        if (is_tail && t->fork >= 0)
-            return admin_usage(t->a, "%s is a tail, which names its own fork", names[i]);
         if (i == 0 && is_tail && check_directory(t, names[i]) != ADMIN_OK)
             return ADMIN_REFUSED;
         if (i > 0 && named_fork != (is_tail ? name.fork : -1))
@@ -178,12 +176,12 @@ static void add_key(struct replay_tail *t, const struct record *r)
 }
 
 // A transaction that was open at the fork can be older than records which the topic has below the fork. The
-// files have those too. Returns false if they may lack some.
-static bool settle_below_fork(struct replay_tail *t)
+// files have those too.
+static void settle_below_fork(struct replay_tail *t)
 {
     struct batch_cursor at = {0};
-    log_offset next = 0;
-    for (; next < t->fork && batch_files_next(t->files, &at); next = batch_next_offset(at.batch)) {
+    for (log_offset next = 0; next < t->fork && batch_files_next(t->files, &at);
+         next = batch_next_offset(at.batch)) {
         if (batch_is_control(at.batch) || batch_files_outcome(t->files, &at) != BATCH_VISIBLE)
             continue;
         log_offset missing = replay_tail_first_missing(t, &at);
@@ -197,7 +195,6 @@ static bool settle_below_fork(struct replay_tail *t)
         }
         record_iter_fini(&it);
     }
-    return next >= t->fork && at.breaks == 0;
 }
 
 // A replay that was interrupted has left one of the tail's own records as the newest. The later ones are due.
@@ -220,7 +217,7 @@ static void weigh_older(struct replay_tail *t, const struct record *r)
     if (follows_promotions && key->time >= t->promoted_at && !t->has_grown)
         return;
     bool was_copied = key->markers == 0 && t->lost_copied;
-    if (t->overrides.overwrite_older || (was_copied && !t->overrides.force))
+    if (was_copied)
         key->replaced = r->offset - 1;
     else
         t->meets_older = true;
@@ -355,8 +352,6 @@ static int settle(const struct search *s)
     visit_records(t, find_replayed);
     visit_records(t, weigh_older);
     visit_records(t, settle_key);
-    if (t->overrides.force)
-        return ADMIN_OK;
     if (s->is_hidden)
         return admin_refused(t->a,
                              "nothing was sent: an open transaction hides the newest records of %s-%d; try "
@@ -387,7 +382,7 @@ static int search_topic(struct search *own)
     struct replay_tail *t = own->tail;
     log_offset last_fork = 0;
     int status = run_search(own);
-    if (status == ADMIN_OK && t->partitions > 1 && t->overrides.placement != PLACEMENT_UNCHANGED)
+    if (status == ADMIN_OK && t->partitions > 1 && t->is_named) // only a promotion shows added partitions
         status = find_fork(own, t->partitions - 1, &last_fork);
     t->has_grown = last_fork < 0;
     if (status == ADMIN_OK)
@@ -406,35 +401,24 @@ static void find_moved(struct replay_tail *t, const struct record *r)
 
 int replay_tail_find_newer(struct replay_tail *t)
 {
-    struct batch_cursor first = {0};
-    bool begins_below = batch_files_next(t->files, &first) && batch_base_offset(first.batch) < t->fork;
-    bool overwrites = t->overrides.overwrite;
-    if (overwrites && !begins_below)
-        return ADMIN_OK;
     struct slice policy;
     int status = admin_report(
         t->a, configs_value(t->a, ADMIN_NEEDED, CONFIG_RESOURCE_TOPIC, t->topic, "cleanup.policy", &policy));
     if (status != ADMIN_OK || policy.len == 0 ||
         !memmem(policy.data, policy.len, "compact", strlen("compact")))
         return status;
-    if (t->partition < 0 && !overwrites)
+    if (t->partition < 0)
         return admin_usage(t->a,
                            "%s is compacted; give the tail's --partition, in which to look for newer values",
                            t->topic);
     struct search own = {.tail = t, .partition = t->partition, .fork = t->fork, .forked_at = -1};
     visit_records(t, add_key);
-    bool has_gap = begins_below && !settle_below_fork(t);
-    // A transaction with records in front of a gap is undecided.
-    if (has_gap && t->overrides.undecided && !t->overrides.force)
-        status =
-            refuse(t, t->partition,
-                   "the files lack records below the fork, which may be newer than an undecided transaction");
-    else if (!overwrites)
-        status = search_topic(&own);
+    settle_below_fork(t);
+    status = search_topic(&own);
     if (t->has_grown)
         visit_records(t, find_moved);
     mem_free(own.markers);
-    if (status == ADMIN_OK && t->has_moved_keys && t->overrides.placement == PLACEMENT_UNKNOWN)
+    if (status == ADMIN_OK && t->has_moved_keys)
         return refuse(t, t->partition,
                       "the topic may have got more partitions since the fork, and only its producers know "
                       "where a key belongs now");

@@ -10,25 +10,12 @@
 #include "tools/kraft-admin/session/admin.h"
 #include "tools/kraft-admin/storage/batch_files.h"
 
-enum placement { PLACEMENT_UNKNOWN, PLACEMENT_HASH, PLACEMENT_SAME, PLACEMENT_UNCHANGED };
-
-// The unlisted options of replay, by which a person overrules the safe way. Without them it is all zero.
-struct replay_overrides {
-    bool undecided;           // sends transactions whose outcome the files lack
-    bool overwrite;           // also over the values that the topic has beyond the fork
-    bool overwrite_older;     // only over those with older timestamps
-    bool force;               // leaves out the keys that are seen to be newer, and refuses nothing
-    bool no_transaction;      // sends transactions as plain records
-    enum placement placement; // of keys, if partitions may have been added
-};
-
-// Start with the first five fields, and zero the rest. `files` is needed only after replay_tail_open.
+// Start with the first four fields, and zero the rest. `files` is needed only after replay_tail_open.
 struct replay_tail {
     struct admin *a;
     const char *topic;
     int32_t partition; // its own; -1 unknown
     log_offset fork;   // -1: the files are no tail, unless their names say so
-    struct replay_overrides overrides;
     const struct batch_files *files;
     struct codec_cache *codecs; // for reading their batches and the topic's
     int32_t partitions;         // of the topic, once that is searched

@@ -84,7 +84,7 @@ void min_isr_warn(struct admin *a, const char *topic, int32_t limit, int32_t rep
     (void)admin_refused(
         a,
         "warning: %s has fewer replicas than " MIN_ISR_KEY "=%d, so a partition rejects acks=all "
-        "while it is copied, until every node runs 0.4.0. To avoid that, set the topic's " MIN_ISR_KEY
+        "while it is copied, until every broker runs Kraft. To avoid that, set the topic's " MIN_ISR_KEY
         " to %d for the move.",
         topic, limit, replicas);
 }

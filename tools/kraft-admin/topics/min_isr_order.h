@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Orders a change of min.insync.replicas and a change of the replication factor, so that writes go on.
 //
-// A cluster with brokers of Apache Kafka needs this. Under their leaders, a new replica counts towards the
+// Only a cluster with brokers of Kafka needs this. Under their leaders, a new replica counts towards the
 // limit from the start of its copy, but is in sync only at the end. So a limit above the replicas that a
 // partition has already is set last:
 //

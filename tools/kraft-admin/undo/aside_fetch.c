@@ -43,8 +43,6 @@ static int ask(struct admin *a, broker_id broker, const struct kp_manage_set_asi
         return admin_refusal(a, q->names[0], r->error_code, r->error_message);
     if (r->files >= 0)
         return ADMIN_OK;
-    if (r->dirs_count == 1 && r->dirs->items_count == 1)
-        return admin_refused(a, "broker %d runs a release that cannot send its files", broker);
     return admin_refused(a, "broker %d no longer has " SLICE_FMT, broker, SLICE_ARG(q->names[0]));
 }
 

@@ -15,7 +15,7 @@
 #include "core/protocol/gen/manage_set_aside_request.h"
 #include "tools/kraft-admin/session/inventory.h"
 
-// Under a controller of an earlier release there are none.
+// Under a controller of Apache Kafka there are none.
 static struct admin_result read_events(struct admin *a, struct admin_patience patience, int64_t id,
                                        struct history *h)
 {

@@ -53,7 +53,7 @@ int history_timeline(struct admin *a)
     if (rc == 0 && r.error_code != KE_NONE && r.error_code != KE_UNSUPPORTED_VERSION)
         return admin_refusal(a, SLICE_LIT("cluster"), r.error_code, r.error_message);
     if (rc != 0 || !r.has_timeline)
-        return admin_refused(a, "the timeline needs an active controller of Kraft 0.6.0 or later");
+        return admin_refused(a, "the timeline needs an active controller of Kraft");
     json_t *rows = json_array();
     bool reverses = begins_with_newest(a);
     for (int32_t i = 0; i < r.changes_count; i++) // a gap concerns the time before it

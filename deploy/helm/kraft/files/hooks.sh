@@ -70,13 +70,12 @@ end_if_something_is_missing() {
 # installed_value KEY-PATTERN: the chart's own, which stands before those of `config`.
 installed_value() { sed -nE "s/^$1=//p" "$installed/server.properties" | head -1; }
 
-# installed_fact KEY DEFAULT
-installed_fact() { cat "$installed/$1" 2>/dev/null || echo "$2"; }
+installed_fact() { cat "$installed/$1" 2>/dev/null || true; }
 
 compare_with_installed() {
     local controllers id
     [ -e "$installed/server.properties" ] || return 0
-    id=$(installed_fact cluster-id "$FORMER_CLUSTER_ID")
+    id=$(installed_fact cluster-id)
     [[ -z $id || $id == "$NEW_CLUSTER_ID" ]] || refuse "clusterId cannot change: this release has $id, not $NEW_CLUSTER_ID"
     IFS=, read -ra controllers <<<"$(installed_value 'controller.quorum.(bootstrap.servers|voters)')"
     [ ${#controllers[@]} = "$CONTROLLER_COUNT" ] ||
@@ -194,7 +193,7 @@ can_begin() {
 # For a cluster that cannot be asked. A rollback has DRAIN, and so can take back brokers that never started.
 keep_installed_brokers() {
     local count
-    count=$(installed_fact brokers "$FORMER_BROKER_COUNT")
+    count=$(installed_fact brokers)
     [[ -n ${DRAIN:-} || $BROKER_COUNT -ge $count ]] ||
         refuse "this release has $count brokers, not $BROKER_COUNT, and the cluster cannot tell whether the others are drained." \
             "Restore brokers.replicas; if they hold no replicas, set brokers.drainOnScaleDown=true"

@@ -5,7 +5,7 @@
 #
 #   start-controller   starts a controller, which founds the quorum, joins it or replaces its lost self
 #   start-broker       starts a broker
-#   read-zone DIR FILE writes the label ZONE_LABEL of the host HOST_NAME to FILE; DIR has the API server's ca.crt and a token. Needs 0.4.0.
+#   read-zone DIR FILE writes the label ZONE_LABEL of the host HOST_NAME to FILE; DIR has the API server's ca.crt and a token.
 #   wait-to-stop       returns when this node can stop without an outage
 #
 # A node's rack is the zone that read-zone has found.
@@ -279,7 +279,6 @@ zone_of() { jq -r --arg name "$ZONE_LABEL" '.metadata.labels[$name] // ""'; }
 # A broker without its rack would take replicas that belong in another zone. So this fails, and the kubelet tries again.
 read_zone() {
     local answer body zone
-    command -v openssl >/dev/null || die "this image cannot read its host's zone: use release 0.4.0 or later, or set zones.enabled=false"
     answer=$(ask_api_server "$1" "nodes/$HOST_NAME") || true
     body=${answer#*$'\r\n\r\n'}
     case $answer in

@@ -14,7 +14,7 @@
 {{- $_ := set $maps (include "kraft.configMap" .) $properties }}
 {{- $_ := set $maps (include "kraft.lifecycleMap" .) (dict "lifecycle.sh" (include "kraft.file" (list . "lifecycle.sh"))) }}
 {{- $installed := dict "cluster-id" (toString .Values.clusterId) "brokers" (toString .Values.brokers.replicas) }}
-{{- $_ := set $maps $app (merge $installed $properties) }}{{/* for the next upgrade, and for the pods and hooks of charts up to 0.4.0 */}}
+{{- $_ := set $maps $app (merge $installed $properties) }}{{/* for the hooks of the next upgrade */}}
 {{- $held := dict }}
 {{- range compact (.Values.hold | default list) }}{{ $_ := set $held . "" }}{{ end }}
 {{- if $held }}{{ $_ := set $maps (print $app "-hold") $held }}{{ end }}

@@ -20,9 +20,6 @@
 {{- if and (eq (dig "spread" "" $.Values.zones) "required") (contains "minDomains" $spread) }}{{ $spreadRoles = append $spreadRoles . }}{{ end }}
 {{- end }}
 {{- end }}
-{{- /* Charts up to 0.5.0 have not stored these two in the release's ConfigMap. */}}
-{{- $formerId := lookup "apps/v1" "StatefulSet" .Release.Namespace (print $app "-controller") | dig "metadata" "annotations" "kraft/quorum" "" }}
-{{- $formerBrokers := lookup "apps/v1" "StatefulSet" .Release.Namespace (print $app "-broker") | dig "spec" "replicas" 0 }}
 {{- $update := .Values.update | default dict }}
 {{- $script := print (include "kraft.file" (list . "lifecycle.sh")) (include "kraft.file" (list . "hooks.sh")) }}
 
@@ -92,8 +89,6 @@ spec:
             - {name: BROKER_COUNT, value: {{ quote $.Values.brokers.replicas }}}
             - {name: CONTROLLER_COUNT, value: {{ quote $.Values.controllers.replicas }}}
             - {name: NEW_CLUSTER_ID, value: {{ quote $.Values.clusterId }}}
-            - {name: FORMER_CLUSTER_ID, value: {{ regexReplaceAll "^.*? of cluster " $formerId "" | quote }}}
-            - {name: FORMER_BROKER_COUNT, value: {{ quote $formerBrokers }}}
             - {name: NEEDS, value: {{ join "\n" $parts.needs | toJson }}}
             {{- if and $check (not (and (include "kraft.setting" (list $ $values "default.replication.factor")) (include "kraft.setting" (list $ $values "min.insync.replicas")))) }}
             - {name: NEEDS_DEFAULT_COPIES, value: "yes"}

@@ -39,11 +39,10 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{- include "kraft.labels" $ | nindent 4 }}
+  {{- if $broker }}
   annotations:
-    kraft/quorum: {{ printf "%d controllers of cluster %s" (int $.Values.controllers.replicas) $.Values.clusterId | quote }}
-    {{- if $broker }}
     kraft/drained-to: {{ quote $values.replicas }} # for deploy/kubernetes/scale-guard.yaml; the chart makes its own check
-    {{- end }}
+  {{- end }}
 spec:
   serviceName: {{ $name }}
   replicas: {{ $values.replicas }}

@@ -235,7 +235,6 @@ static void equal_batches_beyond_the_bound_stay_out_of_the_tail(void **state)
 static void the_bound_holds_for_what_is_not_found_equal(void **state)
 {
     assert_int_equal(bounded_cut_of("aacccc", "..bbbbx", 2), 2);
-    assert_int_equal(searches->cut_by_epoch, 2);
     assert_int_equal(bounded_cut_of("aacbbb", "aabbbbx", 2), 2); // a retry has met its lost self
 }
 
