@@ -9,7 +9,7 @@
 #       models      the long unit tests, and many more seeds of the models
 #       seeds       the simulator's long stored plans, and its other fixed seeds
 #       processes   the other slow tests on real processes
-#       upgrades    the tests that run the programs of older releases
+#       upgrades    the refusal of releases before 0.7.0, and the longest tests on real processes
 #       sanitizers  the slow unit tests and some process tests under ASan, and the simulator's trace under gcc, ASan and Clang
 #       fuzz        each fuzzer for 15 seconds
 #       planted     every planted bug
@@ -315,7 +315,7 @@ nightly_sanitizers() {
 }
 
 nightly_optional() {
-    stage releases "$python" tests/lib/releases.py
+    stage last-release "$python" tests/lib/releases.py --last
     stage s3-servers s3_servers
     stage extended pytest tests/cluster tests/clients -m extended
 }

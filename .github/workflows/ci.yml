@@ -25,7 +25,7 @@ jobs:
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # the earlier releases are built from the history
+          fetch-depth: 0 # the last release is built from the history
       - name: Restore the compiler's and the lint's cache
         uses: actions/cache@v4
         with:

@@ -15,6 +15,7 @@ from collections.abc import Iterable, Iterator
 import group_wire
 import kraft
 import quorum
+import releases
 import wire
 
 API_VERSIONS, BROKER_REGISTRATION, BROKER_HEARTBEAT, ROLL_CALL = 18, 62, 63, 20012
@@ -177,7 +178,7 @@ class Scripted:
 
     def register(self, broker: int, node: kraft.Node) -> bool:
         listener = text('PLAINTEXT') + text(kraft.HOST) + struct.pack('>Hhb', self.address.getsockname()[1], 0, 0)
-        features = [text(name) + struct.pack('>hhb', 0, level, 0) for name, level in {**FEATURES, 'kraft.release': 7}.items()]
+        features = [text(name) + struct.pack('>hhb', 0, level, 0) for name, level in {**FEATURES, 'kraft.release': releases.LAST.level}.items()]
         body = struct.pack('>bi', 0, broker) + text(self.cluster_id) + struct.pack('>qqb', 1, broker, 2) + listener
         body += varint(len(features) + 1) + b''.join(features) + text(f'zone-{broker % ZONES}') + struct.pack('>?bqqb', False, 2, 2, broker, 0)
         with wire.Client(node.controller_port) as client:

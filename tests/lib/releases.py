@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The table of earlier releases, and their programs, for tests of stored data, upgrades and mixed clusters.
 
-As a program, this builds them from the git history: those that are named, the last one, or all. No test builds one."""
-import os
+As a program, this builds them from the git history: those that are named, the last one, or all that tests run. No test builds one."""
 import shutil
 import subprocess
 import sys
@@ -17,7 +16,6 @@ class Release:
     name: str  # its version, and its folder in tests/releases/
     commit: str
     level: int  # in core/metadata/release.h
-    variable: str  # can name a folder that has its programs already
 
     def __str__(self) -> str:
         return self.name
@@ -28,22 +26,23 @@ class Release:
 
     @property
     def tools(self) -> Path:
-        return Path(os.environ.get(self.variable) or Path(kraft.BUILD, 'releases', self.commit))
+        return Path(kraft.BUILD, 'releases', self.commit)
 
 
 # Oldest first. Two releases call themselves 0.1.0.
 RELEASES = [
-    Release('0.1.0-first', 'cb9acf6', 0, 'KRAFT_OLD_TOOLS'),
-    Release('0.1.0-second', 'ba40852', 2, 'KRAFT_PREVIOUS_TOOLS'),
-    Release('0.2.0', '63702d9', 3, 'KRAFT_0_2_TOOLS'),
-    Release('0.3.0', 'fd9a88e', 4, 'KRAFT_0_3_TOOLS'),
-    Release('0.4.0', '6e8dfe0', 5, 'KRAFT_0_4_TOOLS'),
-    Release('0.5.0', 'dd266fb', 6, 'KRAFT_0_5_TOOLS'),
-    Release('0.6.0', '79782c0', 7, 'KRAFT_0_6_TOOLS'),
-    Release('0.7.0', '39d8983', 8, 'KRAFT_0_7_TOOLS'),
+    Release('0.1.0-first', 'cb9acf6', 0),
+    Release('0.1.0-second', 'ba40852', 2),
+    Release('0.2.0', '63702d9', 3),
+    Release('0.3.0', 'fd9a88e', 4),
+    Release('0.4.0', '6e8dfe0', 5),
+    Release('0.5.0', 'dd266fb', 6),
+    Release('0.6.0', '79782c0', 7),
+    Release('0.7.0', '39d8983', 8),
 ]
 LAST = RELEASES[-1]
 BY_NAME = {release.name: release for release in RELEASES}
+REFUSED = ['0.5.0', '0.6.0']  # the nightly run shows that today's programs refuse to work with these
 PROGRAMS = ['kraft-server', 'kraft-format', 'kraft-admin']
 
 
@@ -56,7 +55,7 @@ def release_tools(name: str) -> Path:
     """The folder with an earlier release's programs."""
     folder = BY_NAME[name].tools
     assert folder.is_dir(), (f'{folder} is missing: run `python3 tests/lib/releases.py {name}`. '
-                             'A test that needs an earlier release must be marked nightly or extended; slow is enough for the last release.')
+                             'A test that needs an earlier release must be marked nightly; slow is enough for the last release.')
     return folder
 
 
@@ -69,11 +68,11 @@ def restart_as(node: kraft.Node, program: str | Path) -> None:
 def build(release: Release) -> None:
     """The folder appears in one step, so an interrupted build leaves none."""
     folder = release.tools
-    if release.variable in os.environ or folder.is_dir():
+    if folder.is_dir():
         return
     archive = subprocess.run(['git', '-C', kraft.TOP, 'archive', release.commit], capture_output=True, check=False)
     if archive.returncode:
-        sys.exit(f'Commit {release.commit} is not in this checkout. Run git fetch --unshallow, or set {release.variable} to a folder with its programs.')
+        sys.exit(f'Commit {release.commit} is not in this checkout. Run git fetch --unshallow, or put its programs in {folder}.')
     source = folder.with_suffix('.source')
     shutil.rmtree(source, ignore_errors=True)
     (source / 'programs').mkdir(parents=True)
@@ -89,7 +88,7 @@ def build(release: Release) -> None:
 def main(arguments: list[str]) -> None:
     choices = {'--last': LAST, **BY_NAME, **{release.commit: release for release in RELEASES}}
     if set(arguments) <= set(choices):
-        for argument in arguments or BY_NAME:
+        for argument in arguments or [*REFUSED, LAST.name]:
             build(choices[argument])
     else:
         known = ''.join(f'\n  {release.commit}  {release.name}' for release in RELEASES)

@@ -8,10 +8,10 @@ import kraft
 import messages
 import monitoring
 import pytest
-import releases
 import replicated
 import wire
 from fake_kafka import FakeKafka
+from kafka_disguise import INVALID_REQUEST, Disguise, receive_frame
 
 FIRST_TIME = 1700000000000
 NOT_LEADER_OR_FOLLOWER = 6
@@ -56,6 +56,37 @@ def assert_own_times(address, count):
     assert times == [{FIRST_TIME + number} for number in range(count)]
 
 
+class EachPartitionOnce(Disguise):
+    """Like Apache Kafka, it refuses a ListOffsets that names a partition twice."""
+    refusals = 0
+
+    def respond(self, server, request):
+        server.sendall(struct.pack('>i', len(request)) + request)
+        response = receive_frame(server)
+        api, version = struct.unpack_from('>hh', request)
+        if api != messages.apis()['ListOffsets']['key']:
+            return response
+        body = messages.turn('ListOffsetsResponseData', version, hex=response[5:].hex())['json']
+        rows = [row for topic in body['topics'] for row in topic['partitions']]
+        if len({row['partitionIndex'] for row in rows}) == len(rows):
+            return response
+        self.refusals += 1
+        for row in rows:
+            row.update(errorCode=INVALID_REQUEST, timestamp=-1, offset=-1)
+        return response[:5] + bytes.fromhex(messages.turn('ListOffsetsResponseData', version, json=body)['hex'])
+
+
+def test_the_time_lag_on_a_broker_that_takes_each_partition_once(cluster):
+    port, = kraft.free_ports(1)
+    node = cluster.single(extra={'advertised.listeners': f'PLAINTEXT://{kraft.HOST}:{port}', 'offsets.topic.num.partitions': 1, 'log.retention.ms': -1})
+    with EachPartitionOnce(port, node.port) as proxy:
+        brokers = replicated.Brokers([node])
+        fill(brokers, [[1], [1]], 5)
+        commit(brokers, range(5), 2)
+        assert_own_times(node.address, 5)
+        assert proxy.refusals > 0
+
+
 def test_ten_times_the_groups_and_topics_take_no_more_requests(cluster):
     brokers = monitoring.trio(cluster, settings=SETTINGS)
     fill(brokers, [[1], [2], [3]], 300)
@@ -89,17 +120,6 @@ def test_groups_that_do_not_fit_one_response_are_asked_in_parts(cluster):
             assert member.call(group_wire.OFFSET_COMMIT, 5, member.identity() + wire.array([wire.string('t') + entries])).take('19xh') == wire.NONE
     assert [group['lag'] for group in ask(node.address, 'groups list --lag')[:100]] == [0] * 100
     assert few < requests(brokers, 'groups list --lag', ['OffsetFetch']) < 10
-
-
-@pytest.mark.nightly
-def test_the_time_lag_on_a_broker_that_takes_each_partition_once(cluster):
-    node = cluster.add(1, extra={'log.retention.ms': -1})
-    node.program = releases.release_tools('0.5.0') / 'kraft-server'
-    node.format(cluster.cluster_id, '--standalone')
-    brokers = replicated.Brokers([node.start()])
-    fill(brokers, [[1], [1]], 5)
-    commit(brokers, range(5), 2)
-    assert_own_times(node.address, 5)
 
 
 @pytest.mark.slow

@@ -7,7 +7,6 @@ import resource
 import shutil
 import signal
 import subprocess
-import time
 from pathlib import Path
 
 import group_wire
@@ -361,12 +360,10 @@ def test_files_that_no_manifest_lists_are_ignored_and_go_with_an_expiry(backup, 
     backup.create('killed')
     folder = backup.location / 'killed/1'
     left = [shutil.copy(next(folder.glob('0/*.log')), folder / f'0/{1:020}.5.log'), folder / '5.unfinished']
-    left[1].write_text('\n')  # of 0.5.0, which may still be running
+    left[1].write_text('\n')  # of 0.5.0
     backup.create('killed', series=1)
+    assert shared.values(backup.restore('killed')) == ['a']
     backup.age_files()
-    backup.run('expire', '--keep-last', '1')
-    assert all(path.exists() for path in left) and shared.values(backup.restore('killed')) == ['a']
-    os.utime(left[1], (0, time.time() - 8 * 86400))
     backup.run('expire', '--keep-last', '1')
     assert len(backup.files()) == 2 and not any(path.exists() for path in left)
 

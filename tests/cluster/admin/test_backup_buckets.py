@@ -1,11 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """kraft-admin backup in buckets that lock, keep versions or list late, and the file lists that snapshots share."""
-import subprocess
 import time
 
 import kraft
 import pytest
-import releases
 import s3_mock
 import sites
 from backups import Backup, filled, in_bucket, trim
@@ -230,22 +228,3 @@ def test_a_partial_manifest_that_has_outlasted_its_list_stops_no_expiry(backup, 
     s3.objects[unused], s3.modified[unused] = b'of a killed run', time.time() - 30 * HOUR
     assert backup.run('expire', '--keep-last', '1')['files'] == 1
     assert [row['intact'] for row in backup.run('verify')] == [True, True]
-
-
-@pytest.mark.nightly
-def test_a_location_of_0_6_goes_on_and_that_release_deletes_none_of_its_files(site, tmp_path):
-    def run_as_0_6(*args):
-        command = [releases.release_tools('0.6.0') / 'kraft-admin', *backup.command(*args), '-b', site.bootstrap]
-        return subprocess.run(command, capture_output=True, text=True, check=False)
-    backup = Backup(site, tmp_path / 'backup')
-    site.create_topic('upgraded', [[1]] * 40)
-    write_to_each(site, 'upgraded', 40, b'old')
-    assert run_as_0_6('create', 'upgraded').returncode == 0
-    write_to_each(site, 'upgraded', 40, b'new')
-    backup.create('upgraded', series=1, new_records=40)
-    backup.age_files()
-    before = backup.files()
-    for refused in run_as_0_6('expire', '--keep-last', '1'), run_as_0_6('create', 'upgraded'):
-        assert refused.returncode == 1 and 'a later release' in refused.stderr and backup.files() == before
-    assert [len(site.values(backup.restore_at('upgraded', at))) for at in backup.snapshots()] == [40, 80]
-    assert backup.run('expire', '--keep-last', '1')['snapshots'] == 1 and backup.run('verify')[0]['intact']

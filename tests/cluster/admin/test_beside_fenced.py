@@ -5,6 +5,7 @@ import contextlib
 import kraft
 import messages
 import monitoring
+import releases
 import replicated
 import wire
 from test_beside_demoted import wait_missing
@@ -28,7 +29,7 @@ def test_a_fenced_member_of_an_isr_does_not_count_for_a_restart(cluster):
     """Broker 14 is scripted. It stays in the ISR because it registers again with a controller that has not heard from it."""
     brokers = monitoring.trio(cluster, combined=False, settings=SETTINGS)
     controller = cluster.nodes[0]
-    levels = {row['feature']: row['level'] for row in messages.vectors('features')} | {'kraft.release': 7}
+    levels = {row['feature']: row['level'] for row in messages.vectors('features')} | {'kraft.release': releases.LAST.level}
     registration = {
         'brokerId': 14, 'rack': None, 'isMigratingZkBroker': False, 'logDirs': [kraft.random_uuid()],
         'clusterId': call(controller, 'DescribeCluster', 1, {'includeClusterAuthorizedOperations': False, 'endpointType': 2})['clusterId'],

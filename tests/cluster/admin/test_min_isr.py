@@ -3,10 +3,10 @@
 import json
 import subprocess
 
+import foreign
 import kraft
 import monitoring
 import pytest
-import releases
 import replicated
 import viewing
 import wire
@@ -45,9 +45,9 @@ def write_during_the_copy(brokers):
     assert partition(brokers, 't').isr == [11]
 
 
-def start_with_an_older_broker(cluster):
+def start_with_a_broker_of_kafka(cluster):
     brokers = replicated.start(cluster, brokers=2, extra=OPEN)
-    releases.restart_as(brokers[11], releases.release_tools('0.3.0') / 'kraft-server')
+    foreign.register_kafka_broker(brokers.controllers[0], 13)
     return brokers
 
 
@@ -84,9 +84,9 @@ def test_a_minimum_above_the_isr_is_announced(cluster, tmp_path):
     brokers.produce('t', wire.batch([b'still']))
 
 
-@pytest.mark.nightly
-def test_beside_an_older_broker_the_minimum_is_raised_after_the_copy_and_all_else_before(cluster):
-    brokers = start_with_an_older_broker(cluster)
+@pytest.mark.slow
+def test_beside_a_broker_of_kafka_the_minimum_is_raised_after_the_copy_and_all_else_before(cluster):
+    brokers = start_with_a_broker_of_kafka(cluster)
     create_slow_topic(brokers, {})
     with subprocess.Popen([kraft.tool('kraft-admin'), '-b', brokers[11].address, 'apply', '-'], stdin=subprocess.PIPE, text=True) as run:
         try:
@@ -105,10 +105,10 @@ def test_beside_an_older_broker_the_minimum_is_raised_after_the_copy_and_all_els
     kraft.wait_for('the minimum', lambda: own_minimum(brokers, 'altered') == '2')
 
 
-@pytest.mark.nightly
-def test_beside_an_older_broker_a_pause_is_announced_and_the_minimum_never_lowered_unasked(cluster, tmp_path):
+@pytest.mark.slow
+def test_beside_a_broker_of_kafka_a_pause_is_announced_and_the_minimum_never_lowered_unasked(cluster, tmp_path):
     """A run that is killed could not put it back."""
-    brokers = start_with_an_older_broker(cluster)
+    brokers = start_with_a_broker_of_kafka(cluster)
     brokers.create_topic('held', [[11]], {MIN_ISR: 2})
     file = tmp_path / 'cluster.yaml'
     file.write_text('topics: [{name: held, replicationFactor: 2}]')

@@ -19,7 +19,6 @@ import guarded
 import kraft
 import monitoring
 import pytest
-import releases
 import replicated
 import s3_mock
 import sasl
@@ -671,24 +670,3 @@ def test_two_series_with_one_number_are_not_merged(backup: Backup, site: Site) -
     create_as_0_5(backup, 'rival')
     assert backup.run('restore', 'rival', '--as', 'merged', status=1) == [] and 'two series' in backup.said
     assert site.values(backup.restore('rival', '--skip-snapshots')) == ['a', 'b']
-
-
-@pytest.mark.nightly
-def test_a_snapshot_builds_on_a_backup_of_0_5_and_a_cluster_of_0_5_takes_it(cluster: kraft.Cluster, tmp_path: Path) -> None:
-    tools = releases.release_tools('0.5.0')
-    site = Site([cluster.single(extra=dict(SETTINGS))])
-    releases.restart_as(site[1], tools / 'kraft-server')
-    backup = Backup(site, tmp_path / 'backup')
-    filled(site, 't')
-    for value in b'a', b'b':
-        site.write('t', value)
-        subprocess.run([tools / 'kraft-admin', *backup.command('create'), '-b', site.bootstrap], check=True)
-    before = backup.files()
-    site.write('t', b'c')
-    trim(site, 't', 1)
-    backup.create('t', series=1, new_records=1, records=2)
-    assert 'part of a transaction' in backup.said
-    backup.age_files()
-    backup.run('expire', '--keep-last', '1')
-    assert backup.files().items() >= before.items()
-    assert site.values(backup.restore('t')) == ['a', 'b', 'c'] and site.values(backup.restore_at('t')) == ['b', 'c']

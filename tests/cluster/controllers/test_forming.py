@@ -316,13 +316,13 @@ def registered_controllers(node):
     return [row['node'] for row in json.loads(kraft.admin(address_of(node), 'cluster', '--controllers', '-o', 'json').stdout)['nodes']]
 
 
-@pytest.mark.nightly
+@pytest.mark.slow
 def test_a_retired_controller_of_an_older_release_is_forgotten_but_not_one_that_follows(cluster):
     first = cluster.single()
     older = [cluster.add(i, roles='controller', bootstrap=address_of(first)) for i in (2, 3)]
     for node in older:
         node.format(cluster.cluster_id, '--no-initial-controllers')
-        node.program = releases.release_tools('0.3.0') / 'kraft-server'
+        node.program = releases.release_tools(releases.LAST.name) / 'kraft-server'
         node.start(wait=False)
     kraft.wait_for('their registrations', lambda: registered_controllers(first) == [1, 2, 3])
     older[0].stop()

@@ -588,10 +588,10 @@ def test_an_upgrade_sees_what_exists_and_keeps_the_files_that_pods_have_mounted(
         return chart.run('helm', *api_server, 'upgrade', '--install', '--no-hooks', 'kraft', chart.CHART, '--values', '-', input=json.dumps(values), **options)
 
     kubectl('create', 'configmap', 'empty')
-    upgrade(ZONED | {'clusterId': 'shop'})
+    upgrade(ZONED)
     upgrade(ZONED | {'brokers': {'volumes': [{'name': name, 'configMap': {'name': name}} for name in ('empty', 'mistyped')]}})
     job = variables_of(pod_of(chart.objects(chart.run('helm', *api_server, 'get', 'hooks', 'kraft')), 'kraft-check-broker'))
-    assert (re.findall(r'ConfigMap (\w+)', job['NEEDS']), job['FORMER_CLUSTER_ID'], job['FORMER_BROKER_COUNT']) == (['mistyped'], 'shop', '3')
+    assert re.findall(r'ConfigMap (\w+)', job['NEEDS']) == ['mistyped']
 
     upgrade(ZONED)
     pod = json.loads(kubectl('get', 'statefulset/kraft-broker', '-o', 'jsonpath={.spec.template}'))

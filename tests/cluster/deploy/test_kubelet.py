@@ -20,7 +20,7 @@ import chart
 import kraft
 import kubelet
 import prerequisites
-from releases import BY_NAME, release_tools
+from releases import LAST, release_tools
 
 pytestmark = [pytest.mark.extended, pytest.mark.timeout(3000)]
 WAIT_SECONDS_MAX = 3
@@ -32,19 +32,13 @@ SHOP = {'topics': [{'name': 'events', 'partitions': 12}], 'users': [{'name': 'sh
 
 
 @pytest.fixture(scope='module')
-def earlier(request):
-    """The release that a test starts from."""
-    return BY_NAME[getattr(request, 'param', '0.2.0')]
-
-
-@pytest.fixture(scope='module')
-def previous(earlier, tmp_path_factory):
-    """That release's tree."""
+def previous(tmp_path_factory):
+    """The last release's tree."""
     kubelet.search_path()
     tree = tmp_path_factory.mktemp('previous')
-    archive = subprocess.run(['git', '-C', kraft.TOP, 'archive', earlier.commit, 'deploy', 'LICENSE'], capture_output=True)
+    archive = subprocess.run(['git', '-C', kraft.TOP, 'archive', LAST.commit, 'deploy', 'LICENSE'], capture_output=True)
     if archive.returncode:
-        prerequisites.missing(f'commit {earlier.commit} in this checkout')
+        prerequisites.missing(f'commit {LAST.commit} in this checkout')
     subprocess.run(['tar', '-x'], cwd=tree, input=archive.stdout, check=True)
     return tree
 
@@ -56,8 +50,8 @@ def new_image(tmp_path_factory):
 
 
 @pytest.fixture(scope='module')
-def images(earlier, previous, new_image, tmp_path_factory):
-    old = kubelet.make_image(tmp_path_factory.mktemp('old'), 'kraft:previous', previous, release_tools(earlier.name))
+def images(previous, new_image, tmp_path_factory):
+    old = kubelet.make_image(tmp_path_factory.mktemp('old'), 'kraft:previous', previous, release_tools(LAST.name))
     return [old, new_image]
 
 
@@ -206,14 +200,12 @@ def test_the_previous_chart_upgrades_and_changes_without_a_stall(start, images, 
     with release.writing():
         step('upgrading')
         release.change('--reuse-values', '--set', 'image.tag=')
-        assert not release.is_dynamic()
         release.roll()
         release.grow_and_shrink(lambda: release.node.run('helm', 'rollback', 'kraft', 2, '--timeout', f'{PATIENCE}s'))
         release.lose_volumes('kraft-controller-1', 'kraft-broker-1')
-        assert not release.is_dynamic()
+        assert release.is_dynamic()
 
 
-@pytest.mark.parametrize('earlier', ['0.3.0'], indirect=True)
 def test_an_installation_upgrades_in_place_and_brokers_get_their_hosts_zone(start, images, previous):
     """The one host changes its label between the starts of pods, and so stands for three."""
     release = start(images, dns_seconds=2)
@@ -235,7 +227,7 @@ def test_an_installation_upgrades_in_place_and_brokers_get_their_hosts_zone(star
 
         step('upgrading the others')
         release.change('--reuse-values', update={'strategy': 'RollingUpdate'})
-        assert release.racks() == ['a', 'a', 'a'] and '0.3.0' not in release.admin('brokers', 'list')
+        assert release.racks() == ['a', 'a', 'a'] and LAST.name not in release.admin('brokers', 'list')
 
         step('starting a broker on a host without a zone')
         release.label_host(None)
@@ -337,7 +329,6 @@ def test_with_tls_and_logins(start, images, previous, tmp_path):
         release.settle()
 
 
-@pytest.mark.parametrize('earlier', ['0.7.0'], indirect=True)
 def test_nodes_without_tls_move_to_scram_and_prometheus_gets_a_token(start, images, previous, tmp_path):
     def mechanisms():
         return {release.node.run('kubectl', 'exec', pod, '--', 'sed', '-n', 's/^sasl.mechanism.controller.protocol=//p',

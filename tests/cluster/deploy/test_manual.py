@@ -5,7 +5,6 @@ Its worked examples run in tests/cluster/manual, the programs that it prints in 
 """
 import functools
 import re
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -54,14 +53,6 @@ def test_the_index_lists_every_page():
     assert [page.name for page in MANUAL if page != INDEX and page.resolve() not in listed] == []
 
 
-@pytest.fixture(scope='module')
-def shipped(tmp_path_factory):
-    """The folder docs/ as the package and the tarball have it."""
-    docs = shutil.copytree(DOCS, tmp_path_factory.mktemp('shipped') / 'docs')
-    subprocess.run([TOP / 'deploy/forwarding-pages.sh', docs], check=True)
-    return docs
-
-
 def is_in(docs, path, anchor):
     return (docs / path).is_file() and anchor in anchors(docs / path) | {''}
 
@@ -79,26 +70,17 @@ def test_the_pages_that_messages_name_without_a_folder_have_their_headings():
     assert [(name, anchor) for name, anchor in named if not any(is_in(folder, name, anchor) for folder in DOCS.iterdir())] == []
 
 
-def test_the_forwarding_pages_are_generated_and_lead_to_the_manual(shipped):
-    assert {page.name for page in DOCS.glob('*.md')} == {'README.md', 'architecture.md'}
-    links = [link for page in shipped.glob('*.md') if not (DOCS / page.name).exists() for link in re.findall(LINK, page.read_text())]
-    assert ('scale/controllers.md', 'replace-a-controller') in links and is_in(shipped, 'operations.md', 'replace-a-controller')
-    assert [link for link in links if not is_in(DOCS, *link)] == []
-
-
-@pytest.mark.parametrize('release', releases.RELEASES, ids=lambda release: release.name)
-def test_every_path_that_a_release_prints_leads_somewhere(shipped, release):
+def test_every_path_that_the_last_release_prints_leads_somewhere():
     """C comments, pages of the source tree and its setup script name the manual of their own tree, so they are left out."""
     folders = ['core', 'deploy', 'net', 'raft', 'storage', 'tools', ':!*.md', ':!deploy/setup.sh', ':!tools/generate', ':!tools/site']
-    found = subprocess.run(['git', '-C', TOP, 'grep', '-hF', '.md', release.commit, '--', *folders], capture_output=True, text=True, check=False)
+    found = subprocess.run(['git', '-C', TOP, 'grep', '-hF', '.md', releases.LAST.commit, '--', *folders], capture_output=True, text=True, check=False)
     if found.returncode > 1:
-        pytest.skip(f'commit {release.commit} is not in this checkout')
+        pytest.skip(f'commit {releases.LAST.commit} is not in this checkout')
     source = re.sub(r'(?m)(?:^| )// .*', '', found.stdout)
     named = set(re.findall(r'\bdocs/([\w/-]+\.md)#?([\w-]*)', source))
     assert named
-    assert [link for link in named if not is_in(shipped, *link)] == []
-    places = [shipped, *shipped.iterdir()] if release in releases.since('0.7.0') else [shipped]  # since then, the manual has folders
-    assert [link for link in pages_without_folder(source) if not any(is_in(place, *link) for place in places)] == []
+    assert [link for link in named if not is_in(DOCS, *link)] == []
+    assert [link for link in pages_without_folder(source) if not any(is_in(place, *link) for place in DOCS.iterdir())] == []
 
 
 def test_the_pages_that_the_source_names_exist():

@@ -41,10 +41,6 @@ def test_every_library_has_its_licence(root):
         assert {library.name for library in top.glob('lib/**/*.so*')} <= owned
 
 
-def test_the_manual_forwards_the_paths_of_earlier_releases(root):
-    assert '(repair/disks.md#a-disk-is-full)' in (root / 'any where/docs/disks.md').read_text()
-
-
 @pytest.mark.skipif(os.geteuid() != 0 or not shutil.which('busybox'), reason='needs root and BusyBox')
 def test_it_serves_a_cluster_with_tls_and_the_console_beside_busybox_alone(root, cluster):
     busybox = shutil.which('busybox')

@@ -17,7 +17,6 @@ import monitoring
 import moving
 import pytest
 import quorum
-import releases
 import replicated
 import txn_wire
 import wire
@@ -230,16 +229,8 @@ def test_flush_ms_is_served_by_the_journal(cluster, disk):
     assert values(brokers, 'timed') == [b'in the journal']
 
 
-def release_0_3(node):
-    node.program = releases.release_tools('0.3.0') / 'kraft-server'
-
-
-def apache_kafka(node):
-    node.program, node.extra_arguments = 'java', moving.Release('4.4.0').arguments('kafka.Kafka')
-
-
-def run_other(cluster, disk, software, end):
-    """The other software runs the broker after `end` and appends one record. Returns the records that it had."""
+def run_other(cluster, disk, end):
+    """Apache Kafka runs the broker after `end` and appends one record. Returns the records that it had."""
     settings = {**replicated.SETTINGS, 'broker.session.timeout.ms': 2000}
     controller = cluster.add(9, roles='controller', extra=settings)
     controller.format(cluster.cluster_id, '--standalone')
@@ -255,7 +246,7 @@ def run_other(cluster, disk, software, end):
         brokers.produce('t', wire.batch([value]))
     assert JOURNAL in files(node)
     end(node)
-    software(node)
+    node.program, node.extra_arguments = 'java', moving.Release('4.4.0').arguments('kafka.Kafka')
     node.start(wait=False).wait_answer(120)
     had = values(brokers, 't')
     brokers.produce('t', wire.batch([b'other']))
@@ -267,44 +258,21 @@ def run_other(cluster, disk, software, end):
     return node, had
 
 
-OTHERS = pytest.mark.parametrize('software', [pytest.param(release_0_3, marks=pytest.mark.nightly), pytest.param(apache_kafka, marks=pytest.mark.extended)])
-
-
-@OTHERS
-def test_other_software_takes_the_directory_after_a_clean_stop(cluster, disk, software):
-    _, had = run_other(cluster, disk, software, kraft.Node.stop)
+@pytest.mark.extended
+def test_other_software_takes_the_directory_after_a_clean_stop(cluster, disk):
+    _, had = run_other(cluster, disk, kraft.Node.stop)
     assert had == [b'0', b'1', b'2']
 
 
-@OTHERS
-def test_records_that_other_software_has_displaced_are_set_aside_and_offered(cluster, disk, software):
-    node, had = run_other(cluster, disk, software, lambda node: cut_power(disk, node))
+@pytest.mark.extended
+def test_records_that_other_software_has_displaced_are_set_aside_and_offered(cluster, disk):
+    node, had = run_other(cluster, disk, lambda node: cut_power(disk, node))
     assert had == [b'0']
     assert ('t-0', 'log_lost', 1, 1, 3) in losses(node)
     assert 'had records that do not continue their logs' in health(node).stdout
     assert '.cutoff' in kraft.admin(node.address, 'losses').stdout
     kept, = Path(node.data, 't-0').glob('*.cutoff')
     assert [value for batch in committed.batches(kept.read_bytes()) for _, _, value in committed.records(batch)] == [b'1', b'2']
-
-
-@pytest.mark.nightly
-def test_the_journal_of_0_4_is_replayed(cluster, disk):
-    node = cluster.add(1, extra=SMALL)
-    node.data, node.program = f'{disk.path}/data', releases.release_tools('0.4.0') / 'kraft-server'
-    node.format(cluster.cluster_id, '--standalone')
-    brokers = replicated.Brokers([node.start()])
-    brokers.create_topic('t', [[1]], {'flush.messages': 1})
-    brokers.produce('t', wire.batch([b'0']))
-    wait_for_promises(node)
-    with Path(node.data, '.kraft-synced').open('rb') as notes:
-        os.fsync(notes.fileno())
-    cut_power(disk, node)
-    assert files(node) == {'.kraft-journal', 'kraft-journal.txt'}
-    last, node.program = node.program, kraft.tool('kraft-server')
-    node.start()
-    assert (values(brokers, 't'), losses(node), possible_losses(node)) == ([b'0'], [], 0)
-    releases.restart_as(node, last)
-    assert (values(brokers, 't'), losses(node)) == ([b'0'], [])
 
 
 @pytest.mark.parametrize('name', [JOURNAL, '.kraft-journal'])

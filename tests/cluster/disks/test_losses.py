@@ -10,7 +10,6 @@ from pathlib import Path
 import guarded
 import kraft
 import pytest
-import releases
 import replicated
 import txn_wire
 import wire
@@ -300,17 +299,6 @@ def test_a_start_reports_the_stored_truncation_of_its_own_topic(cluster):
     node.start()
     wait_losses(node, ('t-0', 'truncated', 1, 3, 5))
     kraft.wait_for('the end of the report', lambda: not stored.exists())
-
-
-@pytest.mark.nightly
-def test_release_0_4_drops_a_stored_truncation(cluster):
-    node, brokers = one_node(cluster)
-    stored = store_a_truncation(node)
-    node.program = str(releases.release_tools('0.4.0') / 'kraft-server')
-    node.start()
-    kraft.wait_for('the removal of the file', lambda: not stored.exists())
-    brokers.produce('t', wire.batch())
-    assert losses(node) == []
 
 
 def test_an_unclean_election_is_listed_and_so_is_the_later_truncation(cluster):

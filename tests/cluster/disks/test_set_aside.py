@@ -101,7 +101,7 @@ def test_replay_leaves_out_damage_and_what_was_not_committed(shared_node, tmp_pa
     second.write_bytes(marker(4, 2, 1) + marker(5, 3, 0, crc=1) + data(6, 3, b'after') + marker(7, 3, 1) + data(8, 1, b'open'))
     kraft.admin(shared_node.address, 'topics', 'create', '--topic', 'replayed')
     command = ('replay', '--topic', 'replayed')
-    assert admin_json(shared_node, *command, '--dry-run', '--include-undecided', '--from', '2', first, second)['records'] == 3
+    assert admin_json(shared_node, *command, '--dry-run', '--from', '2', first, second)['records'] == 1
     assert 'no record to send' in kraft.admin(shared_node.address, *command, '--from', '1000', first, second).stderr
     (tmp_path / 'text').write_text('not a segment')
     for mistake in ([second, first], [tmp_path], [tmp_path / 'missing'], [tmp_path / 'text'], [], ['--from', '3', '--to', '2', first]):

@@ -12,7 +12,6 @@ from pathlib import Path
 
 import kraft
 import pytest
-import releases
 import replicated
 import txn_wire
 import wire
@@ -418,30 +417,6 @@ def test_copies_on_one_broker_after_the_other_are_set_aside(cluster):
         assert site.set_aside(node) == saved
     assert site.health() == {'restore_set_aside'}
     site.check_that_it_goes_on(SINCE)
-
-
-@pytest.mark.nightly
-@pytest.mark.parametrize('count', [1, 2])
-def test_a_copy_under_a_controller_of_0_3(cluster, monkeypatch, count):
-    """An only replica leads with it and tells the next controller. Beside a whole replica it gives way as a lost log."""
-    previous = releases.release_tools('0.3.0')
-    with monkeypatch.context() as patch:
-        patch.setattr(kraft, 'tool', lambda name: str(previous / name))
-        site = Site(cluster, count)
-    controller, = site.brokers.controllers
-    for node in site.nodes:
-        releases.restart_as(node, kraft.tool('kraft-server'))
-    site.hand_out(site.fill_and_back_up())
-    site.write(SINCE)
-    site.put_back(site.nodes[-1:], site.nodes[-1:])
-    expected = SAVED if count == 1 else SAVED + SINCE
-    kraft.wait_for('the answer of the controller', lambda: 'the controller cannot store a restore' in site.nodes[-1].log_tail(100))
-    site.settle()
-    assert site.read() == expected
-    releases.restart_as(controller, kraft.tool('kraft-server'))
-    if count == 1:
-        site.wait_restores(('held', '0 to 299', '0 to 319'))
-    site.check_that_it_goes_on(expected)
 
 
 @pytest.mark.slow

@@ -13,7 +13,6 @@ import pytest
 import replicated
 import wire
 from monitoring import Metrics, problems, rows, until
-from releases import release_tools
 from verifying import BATCHES, batch, fill, flip, overwrite, segments, verify
 
 BROKER = 4
@@ -145,18 +144,3 @@ def test_describing_needs_describe_and_reading_needs_alter(cluster):
     assert errors() == [wire.NONE, CLUSTER_AUTHORIZATION_FAILED]
     node.allow('watcher', 'alter', '--cluster')
     assert errors() == [wire.NONE, wire.NONE]
-
-
-@pytest.mark.extended
-@pytest.mark.timeout(900)
-def test_a_broker_of_an_older_release_is_named(cluster):
-    new = monitoring.single(cluster, replicated.SETTINGS)
-    old = cluster.add(2, roles='broker', bootstrap=new.bootstrap, extra=replicated.SETTINGS)
-    old.format(cluster.cluster_id, '--no-initial-controllers')
-    old.program = release_tools('0.1.0-second') / 'kraft-server'
-    pair = replicated.Brokers([new, old.start()])
-    pair.create_topic('t', [[1], [2]])
-    done = verify(new)
-    assert done.returncode == 1 and '1 intact, 1 unchecked' in done.stdout
-    assert 'broker 2 was not checked: it is Apache Kafka or a Kraft older than 0.2.0' in done.stdout
-    until('its report', lambda: [(row['size'], row['damaged_replicas']) for row in rows(new, 'brokers', sort='id')] == [(0, 0), (0, None)])

@@ -9,7 +9,6 @@ import pytest
 import hosts
 import kraft
 import monitoring
-import releases
 import replicated
 import slowness
 import wire
@@ -136,16 +135,3 @@ def test_maintenance_does_not_hide_a_broker_that_copies_nothing(cluster):
         brokers.produce('t', wire.batch())
         until('the warning', lambda: monitoring.Metrics(brokers.controllers[0]).values('kraft_problems', code='under_replicated_partitions') == [1])
     until('a healthy cluster', lambda: health(brokers).returncode == 0)
-
-
-@pytest.mark.nightly
-@pytest.mark.parametrize('older', ['controller', 'brokers'])
-def test_a_starved_broker_leaves_the_isrs_beside_nodes_of_0_6(cluster, older):
-    brokers = start(cluster)
-    for node in brokers.controllers if older == 'controller' else brokers.nodes:
-        releases.restart_as(node, releases.release_tools('0.6.0') / 'kraft-server')
-    for partition in range(PARTITIONS):
-        brokers.wait_isr('t', [11, 12, 13], partition)
-    with writes(brokers), slowness.slow_processor(brokers[13].process, 0.05):
-        until('the demotion', lambda: 'broker 13 has a slow' in health(brokers).stdout)
-        until('the second step', lambda: all(p.isr == [11, 12] for p in replicated.partitions(brokers[11], 't')))

@@ -8,7 +8,6 @@ import kraft
 import pytest
 import replicated
 import wire
-from releases import release_tools, restart_as
 from txn_wire import FENCED, STATE_TOPIC, Producer, read
 
 SETTINGS = kraft.UNSYNCED | {'transaction.state.log.num.partitions': 2, 'offsets.topic.num.partitions': 1}
@@ -182,31 +181,6 @@ def test_the_offsets_of_a_transaction_are_synced_with_its_records(cluster):
     assert p.stable_offset('g', 't') is None
     possible = json.loads(kraft.admin(node.address, 'losses', 'confirm', '--all', '--output', 'json').stdout)['losses']
     assert {row['topic'] for row in possible} - {'u'} == {'t'}
-
-
-@pytest.mark.nightly
-def test_beside_an_old_coordinator_a_transaction_goes_on_but_no_later_epoch_decides_it(cluster):
-    brokers = replicated.start(cluster, 2, extra=SETTINGS | {'transaction.state.log.num.partitions': 1, 'transaction.state.log.min.isr': 1})
-    p = Producer(brokers.nodes, version=1)
-    kraft.wait_for(STATE_TOPIC, lambda: all(replicated.partitions(n, STATE_TOPIC) for n in brokers.nodes))
-    leader, old = brokers.nodes
-    restart_as(old, release_tools('0.6.0') / 'kraft-server')
-    brokers.wait_isr(STATE_TOPIC, [leader.id, old.id])
-    brokers.create_topic('t', [[leader.id]])
-    assert p.send('t', 'a') == 0
-    leader.stop()
-    leader.start()
-    assert (brokers.wait_leader(STATE_TOPIC), p.produce('t', 'b')) == (old, 0)
-    end(old, p, True)
-    assert p.send('t', 'aborted') == 0
-    synced = sizes(leader, 't')
-    end(old, p, False)
-    cut_power(leader, synced)
-    leader.start()
-    p = Producer(brokers.nodes, version=1)
-    assert p.send('t', 'c') == 0
-    end(old, p, True)
-    assert (read(leader, 't'), unknown_outcomes(leader)) == (['a', 'b', 'c'], [('t', 3, 4)])
 
 
 def test_the_next_commit_does_not_take_in_a_transaction_whose_abort_every_log_has_lost(cluster):

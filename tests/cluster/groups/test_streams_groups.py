@@ -7,12 +7,8 @@ import group_wire
 import guarded
 import kraft
 import monitoring
-import pytest
-import quorum
-import replicated
 import viewing
 import wire
-from releases import release_tools, restart_as
 from streams_member import MISSING_INTERNAL, MISSING_SOURCE, StreamsMember, word_count
 
 TOPIC_DENIED = 29
@@ -98,29 +94,3 @@ def test_internal_topics_are_created_with_the_rights_of_the_member(cluster):
     for topic in 'app-repartition', 'app-changelog':
         node.allow('alice', 'create', '--topic', topic)
     member.until('all tasks', lambda: member.names() == {'0_0', '1_0'})
-
-
-@pytest.mark.extended
-@pytest.mark.timeout(600)
-def test_the_feature_level_of_an_older_cluster_does_not_open_the_gate(cluster, monkeypatch):
-    previous = release_tools('0.2.0')
-    with monkeypatch.context() as patch:
-        patch.setattr(kraft, 'tool', lambda name: str(previous / name))
-        (controller,), (first, last) = quorum.build(cluster, 1, 2, extra=replicated.SETTINGS)
-    kraft.start_all(cluster.nodes)
-    kraft.wait_for('both brokers', lambda: len(kraft.live_brokers(first.port)) == 2)
-    replicated.Brokers([first, last]).create_topic('lines', [[11, 12], [12, 11]])
-    kraft.admin(first.address, 'features', 'set', '--feature', 'streams.version=1')
-    for node in controller, first:
-        restart_as(node, kraft.tool('kraft-server'))
-    answer = StreamsMember(first.port, 'app').heartbeat()
-    assert answer['errorCode'] == group_wire.UNSUPPORTED_VERSION
-    assert 'Broker 12 runs an older Kraft release, which cannot serve streams groups' in answer['errorMessage']
-
-    restart_as(last, kraft.tool('kraft-server'))
-
-    def assigned():  # the coordinator may still move back to the restarted broker
-        with StreamsMember(group_wire.coordinator([first, last], 'app').port, 'app') as member:
-            member.heartbeat()
-            return member.names() == TASKS
-    kraft.wait_for('all tasks', assigned, 60, 0.05)

@@ -159,9 +159,9 @@ def only_replica_on_a_dead_broker(cluster, operator):
     brokers[13].start()
 
 
-@case('mixed_releases', nightly=True)
+@case('mixed_releases')
 def unfinished_upgrade(cluster, operator):
-    previous = releases.release_tools('0.3.0')
+    previous = releases.release_tools(releases.LAST.name)
     first = cluster.single()
     second = add_broker(cluster, first, 2)
     second.program = previous / 'kraft-server'

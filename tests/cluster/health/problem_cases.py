@@ -20,9 +20,9 @@ CASES = []
 WAIT_SECONDS = 100  # a mirror is late after a minute
 
 
-def case(*codes, slow=True, nightly=False):
+def case(*codes, slow=True):
     """Registers a function that produces all these problems at once. Its parameters are fixtures."""
-    marks = [pytest.mark.nightly] if nightly else [pytest.mark.slow] if slow else []
+    marks = [pytest.mark.slow] if slow else []
 
     def register(function):
         CASES.append(pytest.param(function, codes, id=function.__name__, marks=marks))

@@ -6,7 +6,6 @@ from pathlib import Path
 import committed
 import hosts
 import kraft
-import messages
 import monitoring
 import pytest
 import remote_wire
@@ -131,64 +130,6 @@ def test_the_copy_of_a_protected_topic_is_protected_and_still_follows(east, west
     east.admin('topics', 'alter', 'guarded', '--delete-config', 'kraft.protected')
     until('the end of the protection', lambda: 'kraft.protected' not in configs())
     assert "a mirror's copy are not kept" in west.admin('topics', 'delete', 'guarded', '--dry-run').stderr
-
-
-def register_broker_of_0_4(node, broker):
-    """It never runs, so it stays fenced."""
-    connection = messages.Connection(node.controller_port)
-    cluster_id = connection.call('DescribeCluster', 1, {'includeClusterAuthorizedOperations': False, 'endpointType': 2})['clusterId']
-    levels = {row['feature']: row['level'] for row in messages.vectors('features')} | {'kraft.release': 5}
-    answer = connection.call('BrokerRegistration', 2, {
-        'brokerId': broker, 'clusterId': cluster_id, 'incarnationId': kraft.random_uuid(), 'rack': None, 'isMigratingZkBroker': False,
-        'listeners': [{'name': 'PLAINTEXT', 'host': kraft.HOST, 'port': kraft.free_ports(1)[0], 'securityProtocol': 0}],
-        'features': [{'name': name, 'minSupportedVersion': 0, 'maxSupportedVersion': level} for name, level in levels.items()],
-        'logDirs': [kraft.random_uuid()]})
-    connection.close()
-    assert answer['errorCode'] == wire.NONE
-
-
-def test_a_config_that_an_older_broker_would_ignore_is_copied_only_once_that_is_gone(east, west):
-    def configs():
-        return json.loads(west.admin('topics', 'describe', 'gated', '-o', 'json').stdout)[0]['configs']
-    east.create_topic('gated', [[1]])
-    east.write('gated', b'a')
-    west.mirror('gated', east)
-    wait_equal(east, west, 'gated')
-    register_broker_of_0_4(west[1], 9)
-    try:
-        until('the older broker', lambda: '0.4.0' in west.admin('brokers', 'list', check=False).stdout)
-        east.admin('topics', 'alter', 'gated', '-c', 'kraft.protected=true', '-c', 'max.message.bytes=77777')
-        until('the other config', lambda: configs().get('max.message.bytes') == '77777')
-        until('the line', lambda: 'topic gated: kraft.protected, until every node here is upgraded' in west.status('gated')['not_copied'])
-        assert 'kraft.protected' not in configs()
-    finally:
-        west.admin('brokers', 'unregister', '9')
-    until('the protection', lambda: configs().get('kraft.protected') == 'true')
-
-
-def test_a_copied_config_that_changes_beside_an_older_broker_still_follows_the_source(east, west):
-    def configs(topic):
-        return json.loads(west.admin('topics', 'describe', topic, '-o', 'json').stdout)[0]['configs']
-    topics = 'lifted-by-value', 'lifted-by-removal'
-    for topic in topics:
-        east.admin('topics', 'create', topic, '-c', 'kraft.protected=true')
-    west.mirror('lifted', east)
-    until('both copies', lambda: len(west.status('lifted')['topics']) == 2)
-    register_broker_of_0_4(west[1], 9)
-    try:
-        until('the older broker', lambda: '0.4.0' in west.admin('brokers', 'list', check=False).stdout)
-        for topic in topics:
-            east.admin('topics', 'alter', topic, '-c', 'max.message.bytes=77777')
-        until('a round beside it', lambda: all(configs(topic).get('max.message.bytes') == '77777' for topic in topics))
-        assert [configs(topic)['kraft.protected'] for topic in topics] == ['true', 'true']
-        east.admin('topics', 'alter', topics[0], '-c', 'kraft.protected=false')
-        east.admin('configs', 'alter', topics[1], '--delete', 'kraft.protected')
-        until('the removal', lambda: 'kraft.protected' not in configs(topics[1]))
-        until('the line', lambda: f'topic {topics[0]}: kraft.protected, until every node here is upgraded' in west.status('lifted')['not_copied'])
-    finally:
-        west.admin('brokers', 'unregister', '9')
-    until('the value', lambda: configs(topics[0])['kraft.protected'] == 'false')
-    until('the end of the line', lambda: 'kraft.protected' not in str(west.status('lifted')['not_copied']))
 
 
 def test_a_topic_that_is_created_again_stops_until_its_copy_is_deleted(east, west):

@@ -216,9 +216,6 @@ def test_the_tail_begins_where_the_source_has_reused_the_offsets_of_lost_records
     plan = json.loads(west.admin('mirror', 'reverse', name, '-o', 'json').stdout)['plan']
     assert [(cut['fork_offset'], cut['records']) for cut in plan['cuts']] == [(1, 1)]
     assert 'copied up to offset 3' in plan['notes'][0]
-    if policy == 'compact':
-        replay = ('replay', '--topic', name, '--partition', '0', '--dry-run', *segment.parent.glob('*-fork-1.cutoff'))
-        assert 'Would produce 0' in west.admin(*replay, '--force').stdout
     for sent in 1, 0:
         assert f'Brought back {sent}' in undo(east, name).stdout
     wait_equal(west, east, name)
@@ -241,8 +238,7 @@ def test_the_replay_of_an_earlier_tail_does_not_hide_a_later_one(east, west):
     east.admin(*replay, earlier)
     refused = east.admin(*replay, later, check=False)
     assert refused.returncode == 1 and 'either may be the newer one' in refused.stderr
-    east.admin(*replay, later, '--overwrite-older')
-    assert east.values('tails') == ['both', 'newest', 'old', 'new']
+    assert east.values('tails') == ['both', 'newest', 'old']
 
 
 @pytest.mark.parametrize('count', [2, 4])
@@ -266,12 +262,6 @@ def test_replay_looks_for_newer_values_in_other_partitions_once_some_were_added(
         return
     refused = undo(east, name, check=False)
     assert refused.returncode == 1 and all(words in refused.stderr for words in ('more partitions', 'a topic of their own', 'kraft-dump'))
-    assert json.loads(west.admin(*replay, '--placement', 'same', '--dry-run').stdout)['records'] == 1
-    assert json.loads(west.admin(*replay, '--placement', 'unchanged', '--dry-run').stdout)['records'] == 3
-    assert [json.loads(west.admin(*replay, '--placement', 'hash').stdout)['records'] for _ in range(2)] == [1, 0]
-    west.admin('produce', name, '--key-separator', '=', input='missed=later\n')
-    home, = (log for partition in range(count) if b'later' in (log := b''.join(west.batches(name, partition))))
-    assert b'tail-missed' in home and b'tail-' not in b''.join(west.batches(name))
 
 
 @pytest.mark.slow
@@ -405,11 +395,8 @@ def test_a_transaction_that_spans_the_fork_undoes_nothing_that_followed_it_below
     west.admin('produce', 'undo', '--key-separator', '=', input='copied=copied\n' * len(below))
     replay = ('replay', '-p', '0', '-o', 'json', tail_file(tmp_path, len(below), *below, ended(1)), '--topic')
     assert json.loads(west.admin(*replay, 'undo-events').stdout)['records'] == 5
-    assert json.loads(west.admin(*replay, 'undo', '--overwrite', '--dry-run').stdout)['replaced'] == 3
-    west.admin(*replay, 'undo')
+    assert json.loads(west.admin(*replay, 'undo').stdout)['replaced'] == 3
     assert west.values('undo')[len(below):] == ['aborted', 'earlier']
-    tail_file(tmp_path, len(below), *below[:4])
-    assert 'lack records below the fork' in west.admin(*replay, 'undo', '--include-undecided', check=False).stderr
 
 
 def test_a_transaction_that_a_restored_source_commits_again_is_not_stored_twice(west, tmp_path):
@@ -419,11 +406,6 @@ def test_a_transaction_that_a_restored_source_commits_again_is_not_stored_twice(
     west.produce('again', wire.batch([b'copied'], time=int.from_bytes(data[27:35], 'big')))
     west.admin('replay', '--topic', 'again', '-p', '0', '--missing-only', tail)
     assert west.values('again') == ['copied', 'tail']
-
-
-def test_the_help_of_replay_has_no_option_that_overrules_the_safe_way(west):
-    shown = west.admin('replay', '--help').stdout
-    assert '--dry-run' in shown and not any(f'--{name}' in shown for name in ('force', 'fork', 'overwrite', 'placement', 'include', 'no-transaction'))
 
 
 def test_a_tail_can_be_replayed_into_a_compacted_topic_in_a_drill(east, west, tmp_path):
@@ -449,9 +431,6 @@ def test_a_replay_that_fails_leaves_no_half_transaction(west, tmp_path):
     assert done.returncode == 1 and 'Produced 0' in done.stdout and 'MESSAGE_TOO_LARGE' in done.stderr and 'get none' in done.stderr
     west.write('half', b'later')
     assert west.values('half') == ['later']
-    assert 'nothing was sent' in west.admin(*replay, '--transaction-timeout', '901', check=False).stderr
-    west.admin(*replay, '--no-transaction', check=False)
-    assert west.values('half') == ['later', 'debit']
 
 
 @pytest.mark.slow

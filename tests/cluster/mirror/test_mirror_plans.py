@@ -8,9 +8,7 @@ from pathlib import Path
 import kraft
 import monitoring
 import pytest
-import sites
 import wire
-from releases import release_tools
 from sites import keyed, until, wait_equal
 from test_mirror_failbacks import mirrored, undo
 
@@ -77,7 +75,7 @@ def test_the_tail_of_a_restored_source_begins_at_the_first_batch_that_differs(ea
 def test_a_batch_of_a_restored_source_that_spans_the_fork_is_a_tail(east, west, tmp_path):
     restored(east, west, 'across', tmp_path, {'retention.ms': -1})
     east.produce('across', wire.batch([b'new'] * 7))
-    assert cuts(west, 'across', '--saved') == [(3, 7)]
+    assert cuts(west, 'across') == [(3, 7)]
     replay_tail(east, west, 'across')
     assert east.values('across').count('new') == 7
 
@@ -236,25 +234,6 @@ def test_a_partition_that_cannot_be_compared_is_not_cut_and_holds_up_no_other(ea
     east.admin('acls', 'add', *right)
     east.admin(*reverse)
     assert west.values('unread') == ['both']
-
-
-@pytest.mark.nightly
-def test_a_source_of_0_4_that_differs_is_left_as_it_is(west, cluster, monkeypatch, tmp_path):
-    previous, tool = release_tools('0.4.0'), kraft.tool
-    with monkeypatch.context() as patch:
-        patch.setattr(kraft, 'tool', lambda name: str(previous / name) if name == 'kraft-server' else tool(name))
-        east = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
-    restored(east, west, 'older', tmp_path, {'cleanup.policy': 'compact'})
-    assert cuts(west, 'older', '--dry-run') == []
-    write(east, 'older', b'new', 6)
-    done = west.admin('mirror', 'reverse', 'older', '--saved', check=False)
-    assert done.returncode == 1 and 'nothing was changed: older-0 may differ below the fork' in done.stderr
-    east[1].stop()
-    east[1].program = kraft.tool('kraft-server')
-    east[1].start()
-    assert cuts(west, 'older') == [(3, 6)]
-    replay_tail(east, west, 'older')
-    assert east.values('older').count('new') == 6
 
 
 def test_the_plan_for_going_home_lists_what_was_never_sent(east, west):

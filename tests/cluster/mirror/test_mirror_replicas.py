@@ -4,7 +4,6 @@ import itertools
 import shutil
 from pathlib import Path
 
-import disaster
 import kraft
 import monitoring
 import pytest
@@ -16,7 +15,6 @@ import sites
 import txn_wire
 import verifying
 import wire
-from releases import release_tools
 from sites import until, wait_equal
 
 pytestmark = pytest.mark.slow
@@ -219,35 +217,3 @@ def test_an_unclean_election_at_the_source_stops_only_that_partition(east, west,
     west.wait_equal(reason, ALL)
     assert any(b'lost' in path.read_bytes() for node in west.nodes for path in Path(node.data, f'{reason}-0').glob('*.cutoff'))
     east[1].start()
-
-
-@pytest.mark.extended
-@pytest.mark.timeout(900)
-def test_a_broker_of_an_earlier_release_never_leads_a_mirrored_partition(east, cluster):
-    old_server = str(release_tools('0.2.0') / 'kraft-server')
-    brokers = replicated.start(cluster, 2, extra={'default.replication.factor': 2})
-    mixed, old, new_server = sites.Site(brokers.nodes), brokers[12], brokers[12].program
-    east.create_topic('gate', [ALL])
-    east.write('gate', b'copied')
-    old.stop()
-    old.program = old_server
-    old.start()
-    refusal = kraft.admin(mixed[11].address, 'mirror', 'create', 'gate', '--source', east.bootstrap, '--topics', 'gate', check=False)
-    assert refusal.returncode == 1 and '12' in refusal.stderr
-
-    old.stop()
-    old.program = new_server
-    old.start()
-    mixed.mirror('gate', east)
-    mixed.wait_equal('gate', [11, 12])
-    old.stop()
-    old.program = old_server
-    for promoted in (False, True):
-        if promoted:
-            mixed.promote('gate')
-            mixed.admin('mirror', 'delete', 'gate')
-        refusals = disaster.log_of(old).count('UNSUPPORTED_VERSION')
-        old.start(wait=False)
-        until('the refusal', lambda refusals=refusals: disaster.log_of(old).count('UNSUPPORTED_VERSION') > refusals)
-        assert kraft.live_brokers(mixed[11].port) == [11] and replicated.partitions(mixed[11], 'gate')[0].leader == 11
-        old.kill()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whole moves under the conditions of production: logins, tiers, small disks, and sources that are not this release."""
+"""Whole moves under the conditions of production: logins, tiers, small disks, and Apache Kafka as the source."""
 import json
 
 import confluent_kafka
@@ -14,7 +14,6 @@ import replicated
 import sites
 import wire
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, ResourceType
-from releases import release_tools
 from sites import until, wait_equal
 
 pytestmark = [pytest.mark.extended, pytest.mark.timeout(900)]
@@ -117,30 +116,3 @@ def test_a_follower_with_a_small_disk_leaves_room_and_catches_up_when_the_source
         for node in cluster.nodes:
             node.kill()
         disk.remove()
-
-
-def test_a_standby_of_0_3_is_upgraded_and_takes_over_from_a_source_that_is_not(cluster):
-    old_server = str(release_tools('0.3.0') / 'kraft-server')
-
-    def old_site(owner):
-        node = owner.add(1, extra=dict(sites.SINGLE))
-        node.format(owner.cluster_id, '--standalone')
-        new_server, node.program = node.program, old_server
-        return sites.Site([node.start()]), new_server
-    with kraft.Cluster() as other:
-        (east, _), (west, new_server) = old_site(other), old_site(cluster)
-        east.create_topic('old', [[1]], {'retention.ms': 99999999999})
-        east.write('old', b'a', b'b', b'c')
-        monitoring.commit(east.nodes, 'old', 'old', 2)
-        west.mirror('old', east)
-        until('the offset', lambda: west.committed('old', 'old') == 2)
-        west[1].stop()
-        monitoring.commit(east.nodes, 'old', 'old', 1)
-        east.admin('topics', 'alter', 'old', '-c', 'retention.ms=88888888888')
-        west[1].program = new_server
-        west[1].start()
-        until('the lower offset', lambda: west.committed('old', 'old') == 1)
-        assert '88888888888' in west.admin('configs', 'describe', '--topic', 'old').stdout
-        until('a round without problems', lambda: west.admin('mirror', 'status', 'old', check=False).returncode == 0)
-        west.promote('old')
-        assert idempotent_producer_id(west, 'old') >= 1 << 46

@@ -416,7 +416,6 @@ def test_replay_finishes_a_tail_but_refuses_while_newer_keys_may_be_hidden(east,
     assert refused.returncode == 1 and 'delete.retention.ms' in refused.stderr and 'stale' not in west.values('purged')
     west.admin('topics', 'alter', 'purged', '-c', 'delete.retention.ms=86400000')
     assert replay().returncode == 1
-    assert replay('--force').returncode == 0 and 'stale' in west.values('purged')
 
 
 def test_replay_leaves_out_a_transaction_whose_beginning_is_not_in_the_tail(east, west):

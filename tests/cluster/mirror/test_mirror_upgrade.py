@@ -1,67 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Mirrors that 0.3.0 has stored, in every state, through an upgrade of both sites; and switches with a site of 0.4.0."""
+"""Switches with a site of the last release, and their refusal with an earlier one."""
 import json
 
 import kraft
 import pytest
 import replicated
 import sites
-import txn_wire
 import wire
-from releases import release_tools, restart_as
+from releases import LAST, release_tools, restart_as
 from sites import until, wait_equal
-
-NAMES = ('running', 'paused', 'promoted', 'halfway', 'undone')
 
 
 def upgrade(site, program=None):
     restart_as(site[1], program or kraft.tool('kraft-server'))
-
-
-@pytest.mark.nightly
-def test_the_mirrors_of_0_3_go_on(cluster, monkeypatch):
-    previous = release_tools('0.3.0')
-    with kraft.Cluster() as other:
-        with monkeypatch.context() as patch:
-            patch.setattr(kraft, 'tool', lambda name: str(previous / name))
-            east, west = (sites.Site([each.single(extra=dict(sites.SINGLE))]) for each in (other, cluster))
-            for name in NAMES:
-                east.create_topic(name, [[1]], {'retention.ms': -1})
-                east.write(name, b'both')
-                west.mirror(name, east, '-c', 'retention.ms=86400000')
-                wait_equal(east, west, name)
-            west.admin('mirror', 'pause', 'paused')
-            west.admin('mirror', 'promote', 'promoted', '--force')
-            producers = {name: txn_wire.Producer(east.nodes, name) for name in ('halfway', 'undone')}
-            for name, producer in producers.items():
-                assert producer.send(name, 'open') == 0
-                until('draining', lambda name=name: west.admin('mirror', 'reverse', name, '--wait', '1', check=False)
-                      and west.status(name)['state'] == 'draining')
-            east.admin('mirror', 'promote', 'undone', '--force')
-        east.write('promoted', b'tail')
-        assert 'Kraft 0.4 or later on every node' in west.admin('mirror', 'drill', 'running', check=False).stderr
-
-        upgrade(west)
-        east.write('running', b'later')
-        wait_equal(east, west, 'running')
-        assert 'the source has nodes of Kraft 0.3' in west.admin('mirror', 'reverse', 'promoted', check=False).stderr
-        for command in ('drill', 'discard'):
-            west.admin('mirror', command, 'running')
-
-        upgrade(east)
-        assert [west.status(name)['state'] for name in NAMES] == ['mirroring', 'paused', 'promoted', 'draining', 'draining']
-        assert [producer.end() for producer in producers.values()] == [0, 0]
-        west.wait_partition('halfway', 'halfway', state='promoted')
-        until('the refusal', lambda: 'writable again at the source' in str(west.status('undone')['problems']))
-        for name in ('paused', 'undone'):
-            west.admin('mirror', 'resume', name)
-        for name in NAMES:
-            west.admin('mirror', 'reverse', name)
-            west.write(name, b'new')
-            wait_equal(west, east, name)
-            assert east.try_to_write(name) == wire.POLICY_VIOLATION
-        assert '86400000' not in east.admin('topics', 'describe', 'promoted').stdout
-        assert '-fork-1.cutoff' in east.admin('log-dirs').stdout
 
 
 def force_and_fail_back(source, standby, values):
@@ -78,10 +29,10 @@ def force_and_fail_back(source, standby, values):
     assert source.values('t') == values
 
 
-@pytest.mark.extended
+@pytest.mark.slow
 @pytest.mark.parametrize('old', ['east', 'west', 'each in turn'])
-def test_a_site_of_0_4_takes_part_in_promotions_failbacks_and_going_home(cluster, monkeypatch, old):
-    previous = release_tools('0.4.0')
+def test_a_site_of_the_last_release_takes_part_in_promotions_failbacks_and_going_home(cluster, monkeypatch, old):
+    previous = release_tools(LAST.name)
     with kraft.Cluster() as other:
         with monkeypatch.context() as patch:
             patch.setattr(kraft, 'tool', lambda name: str(previous / name))
@@ -109,9 +60,9 @@ def test_a_site_of_0_4_takes_part_in_promotions_failbacks_and_going_home(cluster
             assert source.values('t') == values and source.try_to_write('t') == wire.POLICY_VIOLATION
 
 
-@pytest.mark.extended
+@pytest.mark.slow
 @pytest.mark.parametrize('old', ['broker', 'controller'])
-def test_a_site_in_the_middle_of_its_upgrade_from_0_4_fails_back(cluster, old):
+def test_a_site_in_the_middle_of_its_upgrade_fails_back(cluster, old):
     with kraft.Cluster() as other:
         east = sites.Site([other.single(extra=dict(sites.SINGLE))])
         west = sites.Site(replicated.start(cluster, 1, extra=dict(sites.SINGLE)).nodes)
@@ -121,7 +72,35 @@ def test_a_site_in_the_middle_of_its_upgrade_from_0_4_fails_back(cluster, old):
         west.mirror('t', east)
         wait_equal(east, west, 't')
         force_and_fail_back(east, west, values)
-        restart_as(west[11] if old == 'broker' else cluster.nodes[0], str(release_tools('0.4.0') / 'kraft-server'))
+        restart_as(west[11] if old == 'broker' else cluster.nodes[0], str(release_tools(LAST.name) / 'kraft-server'))
         wait_equal(west, east, 't')
         for source, standby in ((west, east), (east, west), (west, east)):
             force_and_fail_back(source, standby, values)
+
+
+@pytest.mark.nightly
+def test_no_log_is_cut_while_a_site_runs_an_outdated_release(cluster, monkeypatch):
+    outdated = release_tools('0.6.0')
+    with kraft.Cluster() as other:
+        with monkeypatch.context() as patch:
+            patch.setattr(kraft, 'tool', lambda name: str(outdated / name))
+            east, west = (sites.Site([each.single(extra=dict(sites.SINGLE))]) for each in (other, cluster))
+        east.create_topic('t', [[1]])
+        east.write('t', b'first')
+        west.mirror('t', east)
+        wait_equal(east, west, 't')
+        west.promote('t', '--force')
+        east.write('t', b'tail')
+
+        def assert_refused(site, *command):
+            done = west.admin('mirror', *command, 't', check=False)
+            assert done.returncode == 1 and f'every node of {site} must run Kraft 0.7.0 or later, but node 1 runs 0.6.0' in done.stderr, done.stderr
+        until('the alert', lambda: 'mirror_writable_twice' in str(west.status('t').get('problems')))
+        assert_refused('this cluster', 'reverse')
+        assert_refused('this cluster', 'discard', '--force')
+        upgrade(west)
+        assert_refused('the source', 'reverse')
+        east.write('t', b'writable')
+        upgrade(east)
+        west.admin('mirror', 'reverse', 't')
+        wait_equal(west, east, 't')

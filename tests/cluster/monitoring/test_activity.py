@@ -4,15 +4,12 @@ import json
 import signal
 import socket
 import struct
-import subprocess
 import time
 
 import guarded
 import kraft
 import monitoring
 import pytest
-import quorum
-import releases
 import replicated
 import sasl
 import viewing
@@ -189,27 +186,6 @@ def test_a_viewer_learns_nothing_of_a_topic_that_it_may_not_describe(cluster):
     guarded.acls(node, 'add', '--principal', 'User:ANONYMOUS', '--operation', 'describe', '--topic', 'secret')
     until('the name', lambda: by_id(ask(node, 'clients list'))['denied']['last_error_topic'] == 'secret')
     assert by_id(ask(node, 'clients list secret'))['denied']['role'] == 'unknown'
-
-
-@pytest.mark.nightly
-def test_the_figures_of_an_old_broker_are_unknown(cluster):
-    old = releases.release_tools('0.5.0')
-    _, nodes = quorum.build(cluster, 3, 3, True, replicated.SETTINGS)
-    nodes[2].program = old / 'kraft-server'
-    kraft.start_all([monitoring.enable(node, viewing.RECORDS_ON) for node in nodes])
-    one, brokers = nodes[0], replicated.Brokers(nodes)
-    until('three brokers', lambda: len(kraft.live_brokers(one.port)) == 3)
-    brokers.create_topic('orders', [[1], [3]])
-    with Named(nodes[2].port, 'far') as client:
-        until('the rate of the topic', lambda: client.produce('orders', BATCH, 1) and rows(one, 'topics', topic='orders')[0]['bytes_in'])
-        for clients in ask(one, 'clients list'), Viewer(one).ask('clients')['rows']:
-            assert [by_id(clients)['far'][key] for key in ('request_rate', 'batch_records', 'latency_us', 'refusals')] == [None] * 4
-        assert 'far' in subprocess.check_output([old / 'kraft-admin', '--bootstrap-server', one.address, 'clients', 'list'], text=True)
-    for table in ask(one, 'brokers list'), rows(one, 'brokers'):
-        assert [row['uptime_ms'] is row['load_percent'] is None for row in table] == [False, False, True]
-    for table in ask(one, 'topics describe orders --size')[0]['partitions'], rows(one, 'partitions', topic='orders'):
-        assert [row['bytes_in'] for row in table] == [0, None]
-    assert ask(one, 'topics list --size')[0]['bytes_in'] is None
 
 
 def test_the_probes_of_our_own_tool_are_no_refusals(cluster):

@@ -170,19 +170,16 @@ def test_it_tells_of_a_replaced_voter(cluster):
     assert len([row for row in told(timeline(broker), 'node') if re.search('(replaced in|joined) the quorum', row)]) == 1
 
 
-@pytest.mark.nightly
-def test_an_older_controller_keeps_it_and_the_tool_says_what_is_missing(cluster):
-    old, new = releases.release_tools('0.5.0') / 'kraft-server', kraft.tool('kraft-server')
+@pytest.mark.slow
+def test_an_upgrade_is_told_and_keeps_the_timeline(cluster):
     (controller,), (broker,) = quorum.build(cluster, 1, 1, False, replicated.SETTINGS)
+    controller.program = broker.program = releases.release_tools(releases.LAST.name) / 'kraft-server'
     kraft.start_all([controller, broker])
-    releases.restart_as(broker, old)
     run(broker, 'topics create t --replication-factor 1')
-    wait_told(broker, 'restarted, and went from .* to 0.5.0')
-    releases.restart_as(controller, old)
-    refused = run(broker, 'history --since 1h', check=False)
-    assert refused.returncode == 1 and '0.6.0' in refused.stderr
-    releases.restart_as(controller, new)
-    wait_told(broker, 'controller .* restarted, and went from 0.5.0')
+    wait_told(broker, 'topic t was created')
+    for role, node in ('broker', broker), ('controller', controller):
+        releases.restart_as(node, kraft.tool('kraft-server'))
+        wait_told(broker, f'{role} .* restarted, and went from {releases.LAST}')
     wait_told(broker, 'topic t was created')
 
 

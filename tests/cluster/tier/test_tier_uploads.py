@@ -16,7 +16,6 @@ import remote_wire
 import replicated
 import wire
 from foreign import as_left_by_kafka, contents
-from releases import release_tools
 
 TIERED = {'remote.storage.enable': 'true', 'internal.segment.bytes': 1024, 'local.retention.bytes': 1024, 'retention.ms': -1}
 KAFKA_STORAGE_ERROR = 56
@@ -343,41 +342,6 @@ def test_an_empty_mount_point_is_not_used_until_it_is_adopted(cluster, tmp_path)
     assert "is now the cluster's store" in kraft.admin(node.address, 'tier', 'adopt', '1').stdout
     fill(node, 'new', 4, 5)
     kraft.wait_for('the loss', lambda: 'old-0: the store has lost the manifest' in health(node))
-
-
-@pytest.mark.nightly
-@pytest.mark.timeout(600)
-def test_a_tier_of_0_2_gives_its_identity_only_to_the_store_that_has_its_objects(cluster, tmp_path, monkeypatch):
-    store, previous = tmp_path / 'store', release_tools('0.2.0')
-    with monkeypatch.context() as patch:
-        patch.setattr(kraft, 'tool', lambda name: str(previous / name))
-        brokers = replicated.start(cluster, 1, extra=settings(store))
-    node, controller = brokers[11], brokers.controllers[0]
-    create(node, 't')
-    fill(node, 't', 0, 4)
-    node.stop()
-    store.rename(tmp_path / 'share')
-    node.start()
-    kraft.wait_for('a head copy of 0.2 under the mount point', lambda: list(store.glob('*/*/0/head/0*')))
-    node.stop()
-    stray = set(store.rglob('*'))
-    node.program = controller.program = kraft.tool('kraft-server')
-    node.start()
-    kraft.wait_for('the refusal', lambda: "not the cluster's store" in health(node))
-    assert set(store.rglob('*')) <= stray
-    store.rename(tmp_path / 'hidden')
-    (tmp_path / 'share').rename(store)
-    fill(node, 't', 4, 7)  # under the old controller
-
-    controller.stop()
-    controller.start()
-    fill(node, 't', 7, 10)
-    check_values(node, 't', [value(offset) for offset in range(10)])
-    node.stop()
-    identity, = store.glob('*/store/*')
-    identity.unlink()
-    node.start()
-    kraft.wait_for('the recorded identity', lambda: "not the cluster's store" in health(node))
 
 
 def test_a_dry_run_counts_the_records_that_only_the_store_holds(cluster, tmp_path):

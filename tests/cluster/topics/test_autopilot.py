@@ -18,7 +18,6 @@ import pytest
 import kraft
 import monitoring
 import quorum
-import releases
 import replicated
 import wire
 from steady_load import Load
@@ -411,40 +410,6 @@ def test_a_successor_that_vanishes_holds_up_no_other_voter_and_a_later_controlle
     first.start(wait=False)
     wait_voters(brokers, [1, 2, 3, 4], without=[directories[first.id]])
     wait_status(brokers, 'the end of the replacements', lambda s: 'voter' not in reasons(s))
-
-
-@pytest.mark.extended
-def test_an_upgraded_cluster_only_advises(cluster):
-    tools = releases.release_tools('0.2.0')
-    controller = cluster.add(1, roles='controller', extra=dict(replicated.SETTINGS))
-    controller.write_config()
-    subprocess.run([tools / 'kraft-format', 'format', '-t', cluster.cluster_id, '-c', controller.config, '--standalone'], check=True)
-    nodes = [cluster.add(i, roles='broker', bootstrap=controller.bootstrap, extra=dict(replicated.SETTINGS)) for i in range(11, 16)]
-    for node in [controller, *nodes]:
-        node.program = tools / 'kraft-server'
-        node.write_config()
-        node.start()
-        if node is controller:  # an unformatted broker asks only once
-            kraft.wait_for('its election', lambda: 'this node is the active controller' in controller.log_tail())
-    kraft.wait_for('all brokers', lambda: all(len(kraft.live_brokers(n.port)) == len(nodes) for n in nodes))
-    brokers = replicated.Brokers(nodes, [controller])
-    create_events(brokers, 8, 3, ids=[11, 12, 13, 14])
-    before = placement(brokers)
-    brokers[14].kill()
-    with Load(brokers) as load:
-        for node in [controller, *brokers.running()]:
-            node.extra.update(QUICK)
-            node.write_config()
-            releases.restart_as(node, kraft.tool('kraft-server'))
-            load.wait_for_more()
-        status = wait_status(brokers, 'advice', lambda s: s['proposal'])
-    load.assert_nothing_lost()
-    assert (status['mode'], status['proposal']['goal'], status['history']) == ('advise', 'replace lost replicas', [])
-    assert placement(brokers) == before
-    assert 'Broker 14 runs an older Kraft release' in run(brokers, 'autopilot mode heal', check=False).stderr
-    run(brokers, 'brokers unregister 14')
-    run(brokers, 'autopilot mode heal')
-    wait_in_sync(brokers, 3, without=14)
 
 
 @pytest.mark.slow

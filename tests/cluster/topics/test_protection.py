@@ -2,6 +2,7 @@
 """A protected topic refuses what would destroy its records, from a stock client, kraft-admin, apply and the console."""
 import json
 
+import foreign
 import kraft
 import monitoring
 import pytest
@@ -10,7 +11,6 @@ import viewing
 import wire
 from confluent_kafka import KafkaError, KafkaException, TopicPartition
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, ResourceType
-from releases import release_tools, restart_as
 
 DAY = 86_400_000
 KEY = 'kraft.protected'
@@ -106,19 +106,9 @@ def test_the_console_shows_it_and_explains_its_refusals(brokers):
             assert answer['error'] == 'POLICY_VIOLATION' and lift_advice('clicked') in answer['message'], answer
 
 
-@pytest.mark.nightly
-def test_an_older_node_starts_on_a_protected_topic_and_closes_the_gate(cluster):
+def test_a_broker_of_kafka_closes_the_gate_but_lifts_no_protection(cluster):
     brokers = replicated.start(cluster, brokers=1)
     protect(brokers, 'kept')
-    old = release_tools('0.4.0') / 'kraft-server'
-    restart_as(brokers[11], old)
-    assert 'Broker 11 runs an older Kraft release, which cannot obey kraft.protected' in admin(brokers, f'topics create new -c {KEY}=true', check=False).stderr
-    assert 'is protected' in admin(brokers, 'topics delete kept', check=False).stderr
-    restart_as(brokers.controllers[0], old)
-    admin(brokers, 'topics alter kept -c segment.ms=1d')
-    assert 'This cannot be undone: kraft.undo.ms' in admin(brokers, 'topics delete kept --dry-run').stderr
-    assert brokers.produce('kept', wire.batch()) == 1
-    restart_as(brokers[11], kraft.tool('kraft-server'))
-    assert admin(brokers, 'history -o json').stdout.strip() == '[]'  # the broker says that its controller has none
-    restart_as(brokers.controllers[0], kraft.tool('kraft-server'))
+    foreign.register_kafka_broker(brokers.controllers[0], 12)
+    assert 'Broker 12 runs Apache Kafka' in admin(brokers, f'topics create new -r 1 -c {KEY}=true', check=False).stderr
     assert 'is protected' in admin(brokers, 'topics delete kept', check=False).stderr

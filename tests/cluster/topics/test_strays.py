@@ -1,13 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which of the logs that a returning broker sets aside are deleted, and which stay."""
-import os
 import shutil
 from pathlib import Path
 
-import pytest
 
 import kraft
-import releases
 import replicated
 import wire
 
@@ -62,32 +59,3 @@ def test_what_a_broker_sets_aside_while_it_accepts_older_metadata_stays(cluster)
         away.start()
     kraft.wait_for('deletion of the other log', lambda: 'name=plain-0' in away.log_tail(1000))
     assert strays(away) == ['doubted']
-
-
-@pytest.mark.nightly
-@pytest.mark.parametrize('release', ['0.2.0', '0.3.0'])
-def test_after_an_unclean_election_by_an_older_controller_only_the_last_copy_stays(cluster, release):
-    older = releases.release_tools(release) / 'kraft-server'
-    brokers = replicated.start(cluster, brokers=3, extra=QUICK)
-    controller, = brokers.controllers
-    for topic in 'held', 'last':
-        brokers.create_topic(topic, [[11, 12]], {'unclean.leader.election.enable': 'true'})
-        write(brokers, topic, 5)
-    releases.restart_as(controller, older)
-    brokers[12].stop()
-    write(brokers, 'last', 10)
-    brokers[11].stop()
-    brokers[12].start()
-    for topic in 'held', 'last':
-        write(brokers, topic, 20)
-    releases.restart_as(controller, kraft.tool('kraft-server'))
-    for topic in 'held', 'last':
-        admin(brokers[12], f'partitions move --topic {topic} --partition 0 --to 12,13')
-        brokers.wait_isr(topic, [12, 13])
-    for topic, seconds in ('held', 0), ('last', 2 ** 32):  # the file times say the opposite
-        for path in Path(brokers[11].data, f'{topic}-0').iterdir():
-            os.utime(path, (seconds, seconds))
-    brokers[11].start()
-    kraft.wait_for('deletion of the copy that the leader holds', lambda: 'deleted the old copy' in brokers[11].log_tail(1000))
-    brokers[11].stop()
-    assert strays(brokers[11]) == ['last']

@@ -7,7 +7,7 @@ import messages
 import quorum
 import replicated
 import wire
-from releases import release_tools, restart_as
+from releases import LAST, release_tools, restart_as
 from test_scaling import ask, assert_no_throttle, create_filled, in_background, refusal, run
 
 LISTS = 'leader.replication.throttled.replicas', 'follower.replication.throttled.replicas'
@@ -56,9 +56,9 @@ def test_a_plan_throttles_only_its_new_replica_whatever_happens_to_the_configs(c
     assert_only_the_new_replica_is_held(brokers)
 
 
-@pytest.mark.nightly
-def test_a_plan_of_0_6_keeps_its_throttle_through_an_upgrade(cluster):
-    old, new = release_tools('0.6.0') / 'kraft-server', kraft.tool('kraft-server')
+@pytest.mark.slow
+def test_a_plan_of_the_last_release_keeps_its_throttle_through_an_upgrade(cluster):
+    old, new = release_tools(LAST.name) / 'kraft-server', kraft.tool('kraft-server')
     voters, nodes = quorum.build(cluster, 1, 3, extra=replicated.SETTINGS)
     for node in voters + nodes:
         node.program = old
@@ -68,7 +68,6 @@ def test_a_plan_of_0_6_keeps_its_throttle_through_an_upgrade(cluster):
     begin_slow_move(brokers)
     restart_as(voters[0], new)
     tidy_topic(brokers)
-    kraft.wait_for('the entries for the old brokers', lambda: '0:13' in run(brokers, 'configs describe --topic events').stdout)
     restart_as(brokers[13], new)
     restart_as(brokers[11], new)
     brokers.wait_isr('events', [11, 12])

@@ -10,7 +10,6 @@ import guarded
 import kraft
 import monitoring
 import pytest
-import releases
 import replicated
 import sites
 import test_losses
@@ -248,22 +247,6 @@ def test_the_replaced_commands_are_not_listed():
     assert 'undo' in listed and not set(REPLACED) & set(listed) and len(listed) < 112
     for command in REPLACED:
         assert tool(*command.split(), '--help').startswith(f'kraft-admin {command}: ')
-
-
-@pytest.mark.nightly
-def test_release_0_4_has_its_losses_listed_and_accepted(cluster):
-    node, brokers = test_losses.one_node(cluster)
-    node.stop()
-    keep_as_a_stray(node, 1)
-    test_losses.cut_the_log(node.start())
-    node.program = str(releases.release_tools('0.4.0') / 'kraft-server')
-    node.start()
-    brokers.produce('t', wire.batch([b'later']))
-    entry = entry_that(node, 'lost at least 2 records')
-    refused = run(node, 'undo', entry['id'], check=False)
-    assert refused.returncode == 1 and 'kraft-admin replay --topic=t' in refused.stderr
-    run(node, 'accept', entry['id'])
-    assert history(node) == [] and not list(Path(node.data).glob('*-stray'))
 
 
 @pytest.mark.parametrize('past', ['migration', pytest.param('switchover', marks=pytest.mark.slow)])

@@ -157,18 +157,6 @@ def test_the_jobs_still_wait_if_the_topic_is_deleted_again_before_its_undo_ends(
     assert work(brokers, len(waiting)) == waiting
 
 
-@pytest.mark.nightly
-def test_beside_an_older_broker_the_undo_ends_and_says_that_it_has_no_starts(cluster):
-    brokers = replicated.start(cluster, 2, extra=QUEUES)
-    releases.restart_as(brokers[12], releases.release_tools('0.6.0') / 'kraft-server')
-    brokers.create_topic(JOBS, [[11, 12]])
-    fill(brokers)
-    admin(brokers, 'topics', 'delete', JOBS, '--yes')
-    entry = entry_of(brokers, JOBS)['id']
-    assert 'last copy' not in admin(brokers, 'brokers', 'drain', '11', '--dry-run', check=False).stderr
-    assert 'no positions of share groups' in admin(brokers, 'undo', entry).stdout
-
-
 def test_a_restore_sets_the_starts_also_later_and_refuses_a_namesake_of_another_kind(cluster, tmp_path):
     site = sites.Site([cluster.single(extra=sites.SINGLE | QUEUES)])
     site.create_topic(JOBS, [[1]] * 2)
@@ -187,9 +175,9 @@ def test_a_restore_sets_the_starts_also_later_and_refuses_a_namesake_of_another_
     assert work(site, len(waiting), 'again') == waiting
 
 
-@pytest.mark.nightly
-def test_an_older_tool_does_not_restore_a_share_group_as_a_consumer_group(cluster, tmp_path):
-    older = releases.release_tools('0.6.0') / 'kraft-admin'
+@pytest.mark.slow
+def test_the_tool_of_the_last_release_restores_a_share_group_from_todays_snapshot(cluster, tmp_path):
+    older = releases.release_tools(releases.LAST.name) / 'kraft-admin'
     site = sites.Site([cluster.single(extra=sites.SINGLE | QUEUES)])
     site.create_topic(JOBS, [[1]])
     waiting = fill(site)
@@ -198,8 +186,7 @@ def test_an_older_tool_does_not_restore_a_share_group_as_a_consumer_group(cluste
     site.admin('groups', 'delete', WORKERS, '--yes')
     restore = backup.command('restore', JOBS, '--as', 'older', '--at', 'newest', '-c', 'retention.ms=-1')
     subprocess.run([older, *restore, '-b', site.bootstrap], check=True, timeout=60)
-    assert WORKERS not in site.admin('groups', 'list').stdout
-    assert work(site, len(waiting), backup.restore_at(JOBS)) == waiting
+    assert work(site, len(waiting), 'older') == waiting
 
 
 def test_a_streams_group_has_its_offsets_after_an_undo_and_after_a_restore(cluster, tmp_path):

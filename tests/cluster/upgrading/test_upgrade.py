@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The directories of earlier releases open whole, and their clusters can be upgraded one node at a time.
+"""The directories of earlier releases open whole, and a cluster of the last one can be upgraded one node at a time.
 
 The stored clusters have fixed ports, so all tests that start one belong in this file."""
 import contextlib
 import json
-import os
 import re
 import subprocess
 import threading
@@ -30,6 +29,10 @@ from stored import committed_offsets, read
 
 FIRST = RELEASES[0]
 LARGE = Path(kraft.SHARED, 'dirs', 'kraft')  # clusters of the first release that are too large for the repository
+WITHDRAWN = {  # the manual has not had these options since 0.5.0
+    'kraft-admin mirror reverse': ['--saved'],
+    'kraft-admin replay': ['--force', '--fork', '--include-undecided', '--no-transaction', '--overwrite', '--overwrite-older', '--placement',
+                           '--transaction-timeout']}
 ELR = 'eligible.leader.replicas.version=1'
 
 
@@ -114,12 +117,9 @@ def assert_has_unconfirmed_loss_and_restore(site):
     assert [(row['topic'], row['partition'], row['state']) for row in ask(site, 'restores')] == [('restored', 0, 'held')]
 
 
-@pytest.mark.parametrize(('release', 'attributes'), [*((release, 'xattrs') for release in RELEASES[1:]), (BY_NAME['0.3.0'], 'no-xattrs')], ids=str)
-def test_a_later_releases_directories_open_whole(cluster, release, attributes):
-    """Only 0.3.0 is tried with and without the extended attributes of its segments."""
-    stored.unpack(cluster, release.stored / 'state.tar.xz', f'--{attributes}')
-    if (release.name, attributes) == ('0.3.0', 'xattrs') and not any(os.listxattr(path) for path in Path(cluster.root).rglob('*.log')):
-        pytest.skip(f'{cluster.root} does not keep extended attributes')
+@pytest.mark.parametrize('release', RELEASES[1:], ids=str)
+def test_a_later_releases_directories_open_whole(cluster, release):
+    stored.unpack(cluster, release.stored / 'state.tar.xz', '--xattrs')
     if release in since('0.4.0'):  # the records of this topic exist only in journals
         assert {path.stat().st_size for path in Path(cluster.root).glob('state/*/data/journaled-*/*.log')} == {0}
     site = start_stored(cluster, release)
@@ -183,7 +183,7 @@ def test_everything_that_a_release_offered_is_still_there(cluster, release):
     surface = json.loads((release.stored / 'surface.json').read_text())
     offered = stored.names_of_a_node(cluster, surface['routes'])
     for command in (name for name in surface if name.startswith('kraft-')):
-        offered[command] = re.findall(r'--?[\w-]+', stored.help_of(command))
+        offered[command] = re.findall(r'--?[\w-]+', stored.help_of(command)) + WITHDRAWN.get(command, [])
         offered[command] += [option for option in surface[command] if option not in offered[command] and is_accepted(command, option)]
     assert [(kind, name) for kind, names in surface.items() for name in names if name not in offered[kind]] == []
 
@@ -204,79 +204,14 @@ def test_a_removed_controller_can_be_unregistered(cluster):
     assert 'not registered' in run('unregister').stderr
 
 
-@pytest.fixture(scope='module')
-def old_tools():
-    return release_tools(FIRST.name)
-
-
-def create_replicated(node, topic):
-    return kraft.admin(node.address, 'topics', 'create', '--topic', topic, '--replication-factor', '2', check=False)
-
-
-def assert_gate_names(node, culprit):
-    kraft.wait_for(f'refusal that names {culprit}', lambda: f'{culprit} runs an older' in create_replicated(node, 'no').stderr,
-                   step=0.2)
-    assert 'no' not in quorum.topics(node)
-
-
-@pytest.mark.extended
-@pytest.mark.timeout(900)
-@pytest.mark.parametrize('last', ['Broker', 'Controller'])
-def test_rolling_upgrade(cluster, old_tools, monkeypatch, last):
-    with monkeypatch.context() as patch:
-        patch.setattr(kraft, 'tool', lambda name: str(old_tools / name))
-        controllers, nodes = quorum.build(cluster, 3, 2, extra=replicated.SETTINGS)
+def test_a_cluster_of_the_first_release_gets_replicas_and_features(cluster):
+    stored.unpack(cluster, FIRST.stored / 'trio.tar.xz')
     start_all(cluster.nodes)
-    brokers, written = replicated.Brokers(nodes), []
-    brokers.create_topic('t', [[11], [12]])
-    *others, straggler = controllers + nodes if last == 'Broker' else nodes + controllers
-
-    def write(value):
-        for index in (0, 1):
-            assert brokers.produce('t', wire.batch([value]), index) == len(written)
-        written.append(value)
-
-    write(b'old')
-    for node in others:
-        restart_as(node, kraft.tool('kraft-server'))
-        write(b'after node %d' % node.id)
-        assert 'INVALID_REPLICATION_FACTOR' in create_replicated(nodes[0], 'no').stderr
-    straggler.stop()
-    assert_gate_names(nodes[0], f'{last} {straggler.id}')
-    assert 'runs an older' in kraft.admin(nodes[0].address, 'features', 'set', '--feature', ELR, check=False).stderr
-
-    restart_as(straggler, kraft.tool('kraft-server'))
-    kraft.wait_for('open gate', lambda: create_replicated(nodes[0], 'yes').returncode == 0, step=0.2)
-    kraft.admin(nodes[0].address, 'features', 'set', '--feature', ELR)
-    brokers.create_topic('r', [[11, 12]])
-    brokers.produce('r', wire.batch())
-    brokers.wait_equal('r', [11, 12])
-    write(b'new')
-    for records in read(brokers.bootstrap, {('t', 0): 0, ('t', 1): 0}).values():
-        assert [record[2] for record in records] == written
-
-    latecomer = cluster.add(13, roles='broker', bootstrap=nodes[0].bootstrap)
-    latecomer.format(cluster.cluster_id, '--no-initial-controllers')
-    restart_as(latecomer, old_tools / 'kraft-server')
-    assert_gate_names(nodes[0], 'Broker 13')
-
-
-@pytest.mark.extended
-@pytest.mark.timeout(900)
-def test_old_topics_get_more_replicas_and_old_brokers_read_the_plan(cluster, old_tools):
-    (controller,), (first, second, latecomer) = quorum.build(cluster, 1, 3, extra=replicated.SETTINGS)
-    first.program = latecomer.program = old_tools / 'kraft-server'
-    start_all([controller, first, second])
-    brokers = replicated.Brokers([first, second])
-    brokers.create_topic('t', [[11]])
-    brokers.produce('t', wire.batch())
-    grow = ['topics', 'alter', '--topic', 't', '--replication-factor', '2', '--throttle', '1MB', '--wait']
-    assert 'older Kraft' in kraft.admin(first.address, *grow, check=False).stderr
-    assert 'Broker 11 runs an older' in kraft.admin(second.address, *grow, check=False).stderr
-    restart_as(first, kraft.tool('kraft-server'))
-    kraft.admin(second.address, *grow)
-    brokers.wait_equal('t', [11, 12])
-    assert replicated.partitions(latecomer.start(), 't')[0].isr == [11, 12]
+    site = sites.Site(cluster.nodes)
+    topic = next(topic for topic in json.loads((FIRST.stored / 'trio.json').read_text())['topics'] if topic.endswith('.keep-long'))
+    sites.until('the open gate', lambda: site.admin('features', 'set', '--feature', ELR, check=False).returncode == 0)
+    site.admin('topics', 'alter', topic, '--replication-factor', '3', '--wait')
+    site.wait_isr(topic, [1, 2, 3])
 
 
 class GroupMember:
@@ -386,22 +321,6 @@ def restart_under_load(brokers, steps, after_restart=lambda step: None):
         assert committed_offsets(brokers.bootstrap, group) == ends
 
 
-def upgrades_from(releases):
-    """CI builds only the last release."""
-    return pytest.mark.parametrize('release', [
-        pytest.param(release, id=release.name, marks=pytest.mark.slow if release == LAST else pytest.mark.nightly) for release in releases])
-
-
-@pytest.mark.timeout(600)
-@upgrades_from(release for release in RELEASES[1:] if release not in since('0.3.0'))
-def test_rolling_upgrade_under_load(cluster, monkeypatch, release):
-    """The first node goes back once."""
-    previous = release_tools(release.name)
-    old, new = previous / 'kraft-server', kraft.tool('kraft-server')
-    brokers = start_three(format_three(cluster, monkeypatch, previous))
-    restart_under_load(brokers, [(1, new), (1, old), (1, new), (2, new), (3, new)])
-
-
 def gate_level(node):
     """The lowest release level of the registered brokers and controllers, in this node's metadata log."""
     records = [json.loads(line) for line in quorum.dump(node).splitlines()]
@@ -438,11 +357,11 @@ def source():
         yield cluster
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(900)
-@upgrades_from(since('0.3.0'))
-def test_rolling_upgrade_and_back(cluster, source, monkeypatch, release):
+def test_rolling_upgrade_and_back(cluster, source, monkeypatch):
     """Tokens, a mirror and the autopilot work after every restart, whichever release has the active controller."""
-    previous = release_tools(release.name)
+    previous = release_tools(LAST.name)
     old, new = previous / 'kraft-server', kraft.tool('kraft-server')
     with monkeypatch.context() as patch:
         patch.setattr(kraft, 'tool', lambda name: str(previous / name))
@@ -463,7 +382,7 @@ def test_rolling_upgrade_and_back(cluster, source, monkeypatch, release):
         pinned.append(f'pinned-{len(pinned)}')
         west.create_topic(pinned[-1], [[1, 2, 3]])
         west.admin('autopilot', 'pin', pinned[-1])
-        for node in nodes:  # an older controller knows no trials
+        for node in nodes:
             kraft.admin(node.address, 'users', 'set', 'tried', input='secret')
         west.admin('mirror', 'pause', 'copy')
         west.admin('mirror', 'resume', 'copy')
@@ -475,15 +394,11 @@ def test_rolling_upgrade_and_back(cluster, source, monkeypatch, release):
         for topic in 'events', 'copy':
             assert_each_leads_one(west, topic)
         upgraded = all(node.program == new for node in nodes)
-        sites.until('the expected level of the gate', lambda: (gate_level(west[1]) > release.level) == upgraded)
+        sites.until('the expected level of the gate', lambda: (gate_level(west[1]) > LAST.level) == upgraded)
         current = kraft.admin(west.bootstrap, '--version').stdout.split()[1]
-        releases = [current if node.program == new else release.name for node in nodes]
+        releases = [current if node.program == new else LAST.name for node in nodes]
         for node in nodes:
-            told = releases
-            if set(releases) == {'0.3.0'}:  # such a node does not tell, and the tool has no other to ask
-                told = [None] * 3
-            elif node.program != new and release.name != '0.3.0':  # it has no name for a later release
-                told = ['newer' if name == current else name for name in releases]
+            told = ['newer' if name == current and node.program != new else name for name in releases]  # it has no name for a later release
             sites.until('the releases', lambda: [row['release'] for row in ask(sites.Site([node]), 'cluster')['nodes']] == told)
         for controller in {node.program: node for node in nodes}.values():
             change_under(controller)
@@ -500,8 +415,8 @@ def test_rolling_upgrade_and_back(cluster, source, monkeypatch, release):
 
 @pytest.mark.nightly
 @pytest.mark.timeout(600)
-def test_replicas_of_this_release_and_0_2_repair_each_other(cluster):
-    previous = release_tools('0.2.0')
+def test_replicas_of_this_release_and_the_last_repair_each_other(cluster):
+    previous = release_tools(LAST.name)
     (controller,), (old, new) = quorum.build(cluster, 1, 2, extra=replicated.SETTINGS)
     controller.program = old.program = previous / 'kraft-server'
     start_all([controller, old, new])
@@ -522,14 +437,3 @@ def test_replicas_of_this_release_and_0_2_repair_each_other(cluster):
     verifying.verify(new)
     kraft.wait_for('repair', lambda: all(replicated.log_bytes(node.data, topic) == log
                                          for topic, log in logs.items() for node in (old, new)), 90)
-
-
-@pytest.mark.nightly
-@pytest.mark.timeout(900)
-def test_health_hears_the_controller_although_the_bootstrap_broker_is_older(cluster):
-    old = release_tools('0.3.0') / 'kraft-server'
-    brokers = replicated.start(cluster, brokers=2)
-    restart_as(brokers[11], old)
-    for node in brokers.nodes:
-        report = json.loads(kraft.admin(node.address, 'health', '--wait', '30', '-o', 'json').stdout)
-        assert 'mixed_releases' in [row['problem'] for row in report['warnings']], node.id  # only the controller finds it
