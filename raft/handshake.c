@@ -103,6 +103,33 @@ static void adopt_generation(struct link *l, leader_epoch generation)
     }
 }
 
+void quorum_turn_away(struct quorum *q, node_id node)
+{
+    LIST_FOR_EACH(it, &q->transport.peers)
+    {
+        struct peer *p = LIST_ENTRY(it, struct peer, node);
+        if (p->node_id == node)
+            p->refused_until = node_now(q->opts.loop) + RAFT_TURN_AWAY_MS * 1000ULL;
+    }
+    LIST_FOR_EACH(it, &q->transport.links)
+    {
+        struct link *l = LIST_ENTRY(it, struct link, node);
+        if (l->peer && l->peer->node_id == node)
+            transport_close_link(l);
+    }
+}
+
+static bool is_turned_away(const struct quorum *q, node_id node)
+{
+    LIST_FOR_EACH(it, &q->transport.peers)
+    {
+        const struct peer *p = LIST_ENTRY(it, struct peer, node);
+        if (p->node_id == node && node_now(q->opts.loop) < p->refused_until)
+            return true;
+    }
+    return false;
+}
+
 // Checks who is at the other end. True: it may talk to us. Else it was refused.
 static bool identity_ok(struct link *l, const struct wire_hello *h)
 {
@@ -116,6 +143,13 @@ static bool identity_ok(struct link *l, const struct wire_hello *h)
                       "cluster id mismatch: node %d is formatted for cluster %s, and node %d for %s",
                       (int)h->node, h->cluster_id, (int)own.node, own.cluster_id);
         return refuse(l, REFUSE_CLUSTER, msg.text), false;
+    }
+    if (is_turned_away(q, h->node)) {
+        (void)err_set(&msg, ERR_UNSUPPORTED,
+                      "node %d runs a release of Kraft that is too old for this cluster; start it with the "
+                      "cluster's programs",
+                      (int)h->node);
+        return refuse(l, REFUSE_PROTOCOL, msg.text), false;
     }
     if (h->generation < q->generation && !descends_from(h, q->generation))
         return refuse(l, REFUSE_GENERATION,

@@ -12,6 +12,7 @@
 #define RAFT_PEER_QUEUE_BYTES_MAX                                                                            \
     (16u << 20) // bytes queued to one peer; what comes on top is dropped (the library repeats)
 #define RAFT_DIAL_TIMEOUT_MS 2000    // resolve and connect
+#define RAFT_TURN_AWAY_MS 3000       // outlasts the pause after which a refused controller registers again
 #define RAFT_HELLO_TIMEOUT_MS 5000   // a connection that has not shaken hands by then is closed
 #define RAFT_SNAPSHOT_RETRY_MS 10000 // pause after a snapshot that could not be written
 #define RAFT_SNAPSHOT_LOOK_MS 10000  // a snapshot that many fetch at once is looked at this often

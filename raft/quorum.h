@@ -293,6 +293,8 @@ int quorum_transfer_leadership(struct quorum *q, node_id to);
 // connections must be at least QUORUM_FRAME_BYTES_MAX.
 #define QUORUM_FRAME_BYTES_MAX (QUORUM_BATCH_BYTES_MAX + 1024 * 1024)
 int quorum_accept(struct quorum *q, struct node_conn *c);
+// Closes the links with this node, and refuses it for a few seconds, because its release is unsupported.
+void quorum_turn_away(struct quorum *q, node_id node);
 void quorum_close_accepted(struct quorum *q); // the peers dial again
 // Gives up the connection that was dialled to this node, which is known to lose what is sent.
 void quorum_redial(struct quorum *q, node_id node);

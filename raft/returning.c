@@ -5,7 +5,7 @@
 // disk knows that it does not (quorum_state.lost). A disk that was put back to an older copy cannot know, so
 // every start is treated with some suspicion. The evidence comes from the other voters:
 //  - On each new link both ends introduce themselves with their term and the end of their log. That is a
-//    pre-vote request with a special version, which older releases just answer with their term.
+//    pre-vote request with a special version.
 //  - A leader's first AppendEntries starts at or after everything that this voter has acknowledged to it.
 //    That gives the floor. A log with an entry of the leader's term also has all that earlier terms
 //    committed.
@@ -241,7 +241,7 @@ void returning_report(struct quorum *q)
     r->warn_at = now + RAFT_NO_QUORUM_AGAIN_MS * 1000ULL;
     const char *advice = "start the other voters; if no majority of them is intact, " ADVICE_RECOVER;
     struct strbuf refusals = {0};
-    if (has_leader) // one of an older release does not notice that a voter has fallen back
+    if (has_leader)
         advice = "if log_end does not grow, run kraft-admin quorum transfer";
     else if (quorum_list_refusals(q, &refusals) > 0)
         advice = "other voters run, but refuse this one; kraft-admin quorum describe shows why";

@@ -70,6 +70,7 @@ struct peer {
     mono_us twins_notice_at;  // of the next notice to the two processes that cause them
     mono_us twins_warn_at;    // of the next warning
     struct peer_report report;
+    mono_us refused_until; // see quorum_turn_away
 };
 struct transport {
     struct list links;                 // link

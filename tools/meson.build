@@ -145,7 +145,7 @@ kraft_format = executable('kraft-format',
 
 kraft_server = executable('kraft-server',
   files('kraft-server/dev.c', 'kraft-server/dev_data.c', 'kraft-server/dev_nodes.c',
-        'kraft-server/address_checks.c', 'kraft-server/health.c', 'kraft-server/health_http.c', 'kraft-server/http.c', 'kraft-server/join.c', 'kraft-server/listener_names.c', 'kraft-server/log_lines.c', 'kraft-server/main.c', 'kraft-server/next_start.c', 'kraft-server/options.c', 'kraft-server/permissions.c', 'kraft-server/start_checks.c', 'kraft-server/systemd.c', 'kraft-server/tiering.c', 'kraft-server/unformatted.c'),
+        'kraft-server/address_checks.c', 'kraft-server/health.c', 'kraft-server/health_http.c', 'kraft-server/http.c', 'kraft-server/join.c', 'kraft-server/listener_names.c', 'kraft-server/log_lines.c', 'kraft-server/main.c', 'kraft-server/next_start.c', 'kraft-server/options.c', 'kraft-server/permissions.c', 'kraft-server/start_checks.c', 'kraft-server/systemd.c', 'kraft-server/tiering.c', 'kraft-server/unformatted.c', 'kraft-server/unsupported_peers.c'),
   objects: kraft_format.extract_objects('kraft-format/files.c', 'kraft-format/records.c', 'kraft-format/run.c'), # for --dev
   include_directories: root_inc,
   implicit_include_directories: false,

@@ -79,7 +79,7 @@ static struct absence read_absence(const struct image *img, broker_id id, int64_
 static void resume_absence(struct broker_watch *b, const struct image *img)
 {
     struct absence a = read_absence(img, b->id, state_of(b));
-    if (a.missed_ms == 0 || !release_cluster_can(img, CAPABILITY_AUTOPILOT_NOTES, NULL))
+    if (a.missed_ms == 0 || cluster_runs_kafka(img))
         return;
     b->missed_ms = a.missed_ms;
     b->excused_ms = a.excused_ms;
@@ -127,8 +127,7 @@ static bool is_noted(const struct autopilot_decision *d, struct slice key)
 void autopilot__note_absences(struct controller *c, const struct autopilot_decision *d,
                               struct record_list *records)
 {
-    bool keeps_notes = autopilot_mode(c->image) != AUTOPILOT_ADVISE &&
-                       release_cluster_can(c->image, CAPABILITY_AUTOPILOT_NOTES, NULL);
+    bool keeps_notes = autopilot_mode(c->image) != AUTOPILOT_ADVISE && !cluster_runs_kafka(c->image);
     const struct image_config *notes = private_state_section(c->image, PRIVATE_ABSENT);
     for (int32_t i = 0; i < notes->entries_count; i++)
         if (!keeps_notes || !is_noted(d, notes->entries[i].key))

@@ -133,7 +133,7 @@ static bool waits_for_plan(const struct model *m)
     const struct autopilot_decision *d = m->d;
     if (!m->plan_active || autopilot_sole_goal(d->image))
         return false;
-    return !autopilot_goal_heals(d->goal) || !release_cluster_can(d->image, CAPABILITY_AUTOPILOT_NOTES, NULL);
+    return !autopilot_goal_heals(d->goal);
 }
 
 // Whether the operator's settings and plans let the round start; says why not.
@@ -144,7 +144,7 @@ static bool is_allowed(struct model *m)
     enum autopilot_mode needed = autopilot_goal_mode(d->goal);
     bool urgent = autopilot_goal_heals(d->goal);
     struct errmsg why;
-    if (!release_cluster_can(d->image, CAPABILITY_AUTOPILOT, &why)) // first, since it refuses a new mode too
+    if (cluster_require_kraft(d->image, "work with the autopilot", &why) != 0) // it refuses a new mode too
         autopilot__wait(m, "upgrade", urgent && autopilot_mode(d->image) >= needed, "%s", why.text);
     else if (autopilot_mode(d->image) < needed)
         autopilot__wait(m, "mode", false, "to let it %s, run 'kraft-admin autopilot mode %s'", goal,

@@ -80,7 +80,7 @@ void autopilot__grow(struct model *m)
         (void)offer_replicas(m, 1, &skipped);
     }
     struct errmsg why; // a migration from Kafka calls for nobody
-    if (m->offers_count > 0 && !release_cluster_can(m->d->image, CAPABILITY_AUTOPILOT_NOTES, &why)) {
+    if (m->offers_count > 0 && cluster_require_kraft(m->d->image, "work with the autopilot", &why) != 0) {
         autopilot__wait(m, "upgrade", false, "%s", why.text);
         m->offers_count = 0;
     }

@@ -387,7 +387,6 @@ static bool has_stalled(const struct model_partition *p)
 static struct model_partition *examine_topic(struct model *m, struct model_partition *first)
 {
     bool pinned = autopilot_pinned(m->d->image, topic_id(first->topic)), stalls = false;
-    int32_t min_isr = controller__min_isr(&m->context, first->topic);
     struct model_partition *part = first;
     for (; part < m->partitions + m->partitions_count && part->topic == first->topic; part++) {
         const struct image_partition *p = part->state;
@@ -400,10 +399,6 @@ static struct model_partition *examine_topic(struct model *m, struct model_parti
                 SKIP_COPYING);
         skip_if(part, partition_reassigning(p), SKIP_SHRINKING);
         skip_if(part, part->asked, SKIP_ASKED);
-        skip_if(part,
-                p->replicas_count < min_isr &&
-                    !release_cluster_can(m->d->image, CAPABILITY_STEADY_MIN_ISR, NULL),
-                SKIP_FEW_REPLICAS);
         skip_if(part, part->backoff_ms > 0, part->setback.count > 1 ? SKIP_FAILING : SKIP_BACKING_OFF);
         skip_if(part, part->has_lost, SKIP_DEGRADED);
         if (part->own && !part->own_runs)

@@ -70,7 +70,6 @@ enum skip {
     // Its preferred leader may change too.
     SKIP_CUTOFF,
     SKIP_TRANSFER,
-    SKIP_FEW_REPLICAS,
     SKIP_FAILING,
     SKIP_BACKING_OFF,
     // It also leaves a disk that is above the urgent mark.

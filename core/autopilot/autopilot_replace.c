@@ -54,8 +54,7 @@ static bool offer_renewal(struct model *m, struct model_partition *p, struct bro
         bool takes = !b->closed || (b->last_resort && mark == AUTOPILOT_DISK_URGENT);
         int32_t dir = !takes || model_report(b, p) ? -1 : model_roomiest_dir(m, b, p->size, mark);
         if (dir < 0 || broker_list_has(shunned_by(p), lost.ids[i]) ||
-            !image_broker_dir_online(b->info, b->load->dirs[dir].id) ||
-            !release_cluster_can(m->d->image, CAPABILITY_AUTOPILOT_NOTES, NULL))
+            !image_broker_dir_online(b->info, b->load->dirs[dir].id))
             continue;
         struct plan_move *move = autopilot__offer(m, p, AUTOPILOT_REPLACE, p->replicas);
         move->renewed = lost.ids[i];

@@ -76,9 +76,6 @@ void autopilot_judge_strays(struct controller *c, int64_t stale_ms, const struct
 {
     if (in->strays_count <= 0 || !autopilot_engaged(c->image) || !autopilot_knows_elections(c->image))
         return;
-    // Release 0.3.0 also reports the strays that are marked to stay.
-    if (!release_broker_can(image_broker(c->image, in->broker_id), CAPABILITY_AUTOPILOT_NOTES))
-        return;
     out->deletions = arena_alloc(c->arena, (size_t)in->strays_count * sizeof *out->deletions);
     out->comparisons = arena_alloc(c->arena, (size_t)in->strays_count * sizeof *out->comparisons);
     for (int32_t i = 0; i < in->strays_count; i++) {

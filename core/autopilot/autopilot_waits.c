@@ -36,10 +36,6 @@ static const struct {
                      "a move would delete its cutoff files. It waits until they are gone; 'kraft-admin "
                      "log-dirs' lists them"},
     [SKIP_TRANSFER] = {"transfer", false, "it waits until its move between log directories has ended"},
-    [SKIP_FEW_REPLICAS] =
-        {"min_insync_replicas", true,
-         "it would refuse writes during the copy. It waits until every node runs 0.4.0, or the topic's "
-         "min.insync.replicas is at most its replication factor"},
     [SKIP_FAILING] = {"stalled", true, "its copy was withdrawn"},
     [SKIP_BACKING_OFF] = {"shunned", false, "its copy was withdrawn"},
     [SKIP_DEGRADED] = {"degraded", false, "it waits until its lost replica is replaced"},

@@ -177,7 +177,7 @@ static struct refusal set_mode(struct controller *c, int mode, struct record_lis
         return NO_REFUSAL;
     struct refusal no = mode == AUTOPILOT_ADVISE
                             ? NO_REFUSAL
-                            : controller__require(c, CAPABILITY_AUTOPILOT, KE_POLICY_VIOLATION);
+                            : controller__require_kraft(c, "work with the autopilot", KE_POLICY_VIOLATION);
     if (no.code != KE_NONE)
         return no;
     autopilot_set(c->image, PRIVATE_AUTOPILOT, SLICE_LIT("mode"), slice_str(autopilot_mode_name(mode)),

@@ -62,7 +62,7 @@ static bool read_replaced(struct action *a, struct image_acl *acl)
     return is_read;
 }
 
-// A controller of an older release knows no trials, and has no guard either.
+// A controller of Kafka knows no trials, and has no guard either.
 static void try_change(struct action *a, int16_t api, const void *request, action_step *next)
 {
     if (!action_check_right(a, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME))

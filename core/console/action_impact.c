@@ -40,8 +40,7 @@ static void take_undo(struct action *a)
     bool told = response && json_number_of(response, "errorCode") == KE_NONE;
     a->undo = (struct impact_undo){.ms = told ? json_number_of(response, "undoMs") : IMPACT_UNKNOWN,
                                    .tiered = json_is_true(json_object_get(response, "isTiered")),
-                                   .copy = json_is_true(json_object_get(response, "isCopy")),
-                                   .mirrored = json_is_true(json_object_get(response, "wasMirrored"))};
+                                   .copy = json_is_true(json_object_get(response, "isCopy"))};
     a->ignores_failures = false;
     a->failure.status = 0;
     a->after_undo(a);
@@ -49,7 +48,7 @@ static void take_undo(struct action *a)
 
 void action_read_undo(struct action *a, const char *topic, action_step *next)
 {
-    if (!release_cluster_can(a->image, CAPABILITY_HISTORY, NULL)) {
+    if (cluster_runs_kafka(a->image)) {
         a->undo = (struct impact_undo){.ms = 0};
         next(a);
         return;

@@ -24,7 +24,7 @@ struct topic_view {
     int64_t remote_size;          // in the object store; UNKNOWN unless the topic is tiered
     int32_t tiers_reported;       // partitions in that sum
     struct flow flow;             // the sum of its partitions
-    struct flow sampled;          // between the last two rounds, which brokers before 0.6 tell too
+    struct flow sampled;          // between the last two rounds, for a broker that has no rates yet
     int64_t groups;               // with offsets in it
     int64_t lag;                  // of the slowest group
     struct slice slowest_group;   // the one with the largest ...

@@ -24,7 +24,7 @@
 static bool can_answer(const struct partition_change *b, broker_id id)
 {
     const struct image_broker *broker = image_broker(b->c->image, id);
-    return broker && release_broker_can(broker, CAPABILITY_REPAIR);
+    return broker && !broker_runs_kafka(broker);
 }
 
 // Whether some replica, running or not, is known to hold every committed record.

@@ -18,18 +18,11 @@ struct refusal controller__refuse(struct controller *c, enum kafka_error code, c
     return (struct refusal){code, arena_dup_slice(c->arena, slice_of(text, bytes))};
 }
 
-struct refusal controller__require(struct controller *c, enum capability what, enum kafka_error code)
+struct refusal controller__require_kraft(struct controller *c, const char *action, enum kafka_error code)
 {
     struct errmsg why;
-    return release_cluster_can(c->image, what, &why) ? NO_REFUSAL
-                                                     : controller__refuse(c, code, "%s", why.text);
-}
-
-struct refusal controller__require_for_topic(struct controller *c, struct slice name)
-{
-    enum capability needed;
-    return capability_of_topic(name, &needed) ? controller__require(c, needed, KE_POLICY_VIOLATION)
-                                              : NO_REFUSAL;
+    return cluster_require_kraft(c->image, action, &why) == 0 ? NO_REFUSAL
+                                                              : controller__refuse(c, code, "%s", why.text);
 }
 
 enum kafka_error controller__check_epoch(const struct controller *c, broker_id id, broker_epoch epoch)

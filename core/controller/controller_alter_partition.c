@@ -63,15 +63,12 @@ static bool eligible(const struct controller *c, const struct image_partition *p
            (stays ? !b->fenced && image_broker_dir_online(b, dir) : image_broker_serves(b, dir));
 }
 
-// A successor with a greater penalty would only hand the partition back, unless we have named it. Leaders of
-// release 0.2.0 also ask when their followers are silent; their heartbeats say the same, and
-// election_penalty.h decides.
+// A successor with a greater penalty would only hand the partition back, unless we have named it.
 static bool may_take_over(struct controller *c, const struct image_topic *t, const proposal *in, broker_id id)
 {
     struct partition_change b;
     partition_change__init(&b, c, t, in->partition_index, topic_partition(t, in->partition_index));
-    return !kp_tag_get_proposal_flags(&in->unknown_tags).heard_within &&
-           (id == b.successor || election_penalty_of(&b, id) <= election_penalty_of(&b, b.p->leader));
+    return id == b.successor || election_penalty_of(&b, id) <= election_penalty_of(&b, b.p->leader);
 }
 
 static enum kafka_error judge(const struct controller *c, broker_id leader, const struct image_partition *p,

@@ -95,12 +95,29 @@ static struct refusal check_features(struct controller *c, const struct kp_broke
     return NO_REFUSAL;
 }
 
-static int16_t release_asking(const struct kp_broker_registration_request *in)
+static int16_t release_asking(struct controller *c, const struct image_feature_range *features, int32_t count)
 {
-    for (int32_t i = 0; i < in->features_count; i++)
-        if (slice_equal_str(in->features[i].name, FEATURE_RELEASE))
-            return in->features[i].max_supported_version;
-    return RELEASE_FIRST; // or Apache Kafka
+    return release_needs_stock_mark(features, count, c->client_id) ? RELEASE_STOCK
+                                                                   : release_of(features, count);
+}
+
+static int16_t release_of_request(struct controller *c, const struct kp_broker_registration_request *in)
+{
+    struct image_feature_range *features;
+    READ_FEATURES(c, features, in);
+    return release_asking(c, features, in->features_count);
+}
+
+// The gate overlooks such a release (release.h), so it must never run again. It gets no KP_TAG_ID_TAKEN, on
+// which it would advise emptying its directories.
+static struct refusal check_release(struct controller *c, node_id id, int16_t release)
+{
+    if (!release_is_unsupported(release))
+        return NO_REFUSAL;
+    return controller__refuse(c, KE_UNSUPPORTED_VERSION,
+                              "Node %d runs Kraft %s, which cannot join a cluster of %s. Start it with the "
+                              "cluster's programs, and keep its directories.",
+                              id, release_name(release), release_name(RELEASE_CURRENT));
 }
 
 static bool has_dir(const struct image_broker *b, struct uuid dir)
@@ -181,16 +198,11 @@ static bool outlives_contest(struct controller *c, struct uuid newcomer, struct 
            session->heartbeat > session->disconnected;
 }
 
-// Tells the newcomer to stop. Older releases go on to advise emptying its directories.
-static struct refusal send_away(struct controller *c, const struct kp_broker_registration_request *in,
-                                const char *why, struct kp_broker_registration_response *out)
+// Tells the newcomer to stop.
+static struct refusal send_away(struct controller *c, const char *why,
+                                struct kp_broker_registration_response *out)
 {
-    struct refusal no = controller__refuse(
-        c, KE_DUPLICATE_BROKER_REGISTRATION, "%s%s", why,
-        release_asking(in) >= RELEASE_0_4
-            ? ""
-            : " Its log directories may hold the only copy of some records, so keep "
-              "them, whatever this older release advises. Kraft 0.4.0 can reclaim the id.");
+    struct refusal no = controller__refuse(c, KE_DUPLICATE_BROKER_REGISTRATION, "%s", why);
     kp_tag_add(&out->unknown_tags, KP_TAG_ID_TAKEN, no.text, c->arena);
     return no;
 }
@@ -204,11 +216,11 @@ static const char *address_of(struct controller *c, const struct image_broker *b
 }
 
 // A disk that was copied to another machine has the registered directory ids, but is known to end earlier.
-// Other brokers cannot reclaim an id, and Kafka's may send an old epoch after a start that was interrupted.
-static bool was_left_behind(const struct controller *c, const struct kp_broker_registration_request *in,
+// Kafka's brokers cannot reclaim an id, and may send an old epoch after a start that was interrupted.
+static bool was_left_behind(struct controller *c, const struct kp_broker_registration_request *in,
                             const struct image_broker *old)
 {
-    return release_asking(in) >= RELEASE_0_4 && predecessor_shares_dirs(in, old) &&
+    return release_of_request(c, in) != RELEASE_STOCK && predecessor_shares_dirs(in, old) &&
            !same_endpoints(old, in) && in->previous_broker_epoch >= 0 &&
            in->previous_broker_epoch < old->epoch && !predecessor_left_all_records(c->image, in, old);
 }
@@ -227,7 +239,7 @@ static struct refusal check_superseded(struct controller *c, const struct kp_bro
     else
         return NO_REFUSAL;
     kp_tag_add_flag(&out->unknown_tags, KP_TAG_SUPERSEDED, c->arena);
-    return send_away(c, in,
+    return send_away(c,
                      arena_printf(c->arena,
                                   "This machine or disk was replaced: broker %d has since run on %s%s%s.",
                                   in->broker_id, why, old ? ", at " : "", old ? address_of(c, old) : ""),
@@ -259,7 +271,7 @@ static struct refusal check_duplicate(struct controller *c, const struct kp_brok
                 in->broker_id);
     }
     return send_away(
-        c, in,
+        c,
         arena_printf(c->arena, "Another process is broker %d, at %s, and %s.", old->id, address_of(c, old),
                      predecessor_shares_dirs(in, old) ? "one of the two runs on a copy of the other's disk"
                                                       : "has replaced this one"),
@@ -290,7 +302,10 @@ static struct refusal check_registration(struct controller *c,
                                   "Brokers cannot be migrated from ZooKeeper.");
     struct image_feature_range *features;
     READ_FEATURES(c, features, in);
-    struct refusal no = check_duplicate(c, in, old, out);
+    int16_t release = release_of_request(c, in);
+    struct refusal no = check_release(c, in->broker_id, release);
+    if (no.code == KE_NONE)
+        no = check_duplicate(c, in, old, out);
     if (no.code == KE_NONE && !(old && uuid_equal(old->incarnation, in->incarnation_id)))
         no = check_authorizer(c, in->broker_id, features, in->features_count);
     if (no.code == KE_NONE)
@@ -298,9 +313,9 @@ static struct refusal check_registration(struct controller *c,
     if (no.code == KE_NONE)
         no = check_dirs(c, in);
     if (no.code == KE_NONE)
-        no = tier_store__check_broker(c, in->broker_id, release_asking(in));
+        no = tier_store__check_broker(c, in->broker_id, release);
     if (no.code == KE_NONE)
-        no = mirrors__check_broker(c, in->broker_id, release_asking(in));
+        no = mirrors__check_broker(c, in->broker_id, release);
     return no;
 }
 
@@ -336,7 +351,7 @@ static void registration_record(struct controller *c, const struct kp_broker_reg
         r->end_points[i].security_protocol = in->listeners[i].security_protocol;
     }
     COPY_FEATURES(c, r, in);
-    if (release_can(release_asking(in), CAPABILITY_STORED_DEFAULTS)) {
+    if (release_of_request(c, in) != RELEASE_STOCK) {
         r->features[r->features_count].name = SLICE_LIT(FEATURE_STORED_DEFAULTS);
         r->features[r->features_count++].max_supported_version = RELEASE_CURRENT;
     }
@@ -394,10 +409,10 @@ void controller_register_broker(struct controller *c, const struct kp_broker_reg
         former_dirs_update(c->image, in->broker_id, in->log_dirs, in->log_dirs_count, registers_dirs(c),
                            records);
     }
-    if (release_can(release_asking(in), CAPABILITY_LOGIN_REPORTS))
+    if (release_of_request(c, in) != RELEASE_STOCK) {
         node_login_note_caller(c, in->broker_id, records);
-    if (release_can(release_asking(in), CAPABILITY_STORED_DEFAULTS))
         register_defaults(c, in, old, records);
+    }
     registration_record(c, in, old, records);
     out->broker_epoch = records->items[records->count - 1].body.register_broker.broker_epoch;
     struct controller_session *session = controller_session_of(c->sessions, in->broker_id, out->broker_epoch);
@@ -462,6 +477,11 @@ void controller_register_controller(struct controller *c, const struct kp_contro
                                 controller__mv(c)->name);
     else if (!old || !uuid_equal(old->incarnation, in->incarnation_id))
         no = check_authorizer(c, in->controller_id, features, in->features_count);
+    int16_t release = release_asking(c, features, in->features_count);
+    if (no.code == KE_NONE && release_is_unsupported(release)) {
+        no = check_release(c, in->controller_id, release);
+        kp_tag_add(&out->unknown_tags, KP_TAG_NOT_REGISTERED, no.text, c->arena);
+    }
     out->error_code = (int16_t)no.code;
     out->error_message = no.code == KE_NONE ? SLICE_LIT("") : no.text;
     if (no.code != KE_NONE)
@@ -485,7 +505,6 @@ void controller_register_controller(struct controller *c, const struct kp_contro
 }
 
 // Before there is a record to unregister a controller, a registration with FEATURE_RETIRED stands for it.
-// Older releases keep that one, so it names 0.4.0, which neither holds them back nor looks newer.
 static void write_retirement(struct controller *c, const struct image_controller *gone,
                              struct record_list *records)
 {
@@ -505,8 +524,7 @@ static void write_retirement(struct controller *c, const struct image_controller
     for (int32_t i = 0; i < r->features_count; i++) {
         r->features[i].name = slice_str(own[i].name);
         r->features[i].min_supported_version = own[i].min;
-        bool is_release = strcmp(own[i].name, FEATURE_RELEASE) == 0;
-        r->features[i].max_supported_version = (int16_t)(is_release ? RELEASE_0_4 : own[i].max);
+        r->features[i].max_supported_version = own[i].max;
     }
 }
 

@@ -260,15 +260,15 @@ static bool is_same_value(struct controller *c, const struct config_key *key, st
     return slice_equal(config_normalize(key, a, c->arena), config_normalize(key, b, c->arena));
 }
 
-// A value that is stored already passes the upgrade gate, or an older node would block every other change of
-// the resource. The default passes too, because that is how an older node behaves.
+// A value that is stored already passes the upgrade gate, or a node of Kafka would block every other change
+// of the resource. The default passes too, because that is how Kafka behaves.
 static struct refusal check_gate(struct controller *c, int8_t type, struct slice name,
                                  const struct image_config_entry *entries, int32_t count)
 {
     for (const struct image_config_entry *e = entries; e < entries + count; e++) {
         const struct config_key *key = config_find((enum config_kind)type, e->key);
         struct errmsg why;
-        if (!release_cluster_obeys(c->image, key, &why) &&
+        if (type == CONFIG_RESOURCE_TOPIC && !cluster_obeys(c->image, key, &why) &&
             !is_same_value(c, key, e->value, slice_str(key->value)) &&
             !is_same_value(c, key, e->value, image_config_value(c->image, type, name, e->key)))
             return controller__refuse(c, KE_INVALID_CONFIG, "%s", why.text);

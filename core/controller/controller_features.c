@@ -142,7 +142,7 @@ static struct refusal check_dynamic_quorum(struct controller *c, const struct kp
         return controller__refuse(
             c, KE_INVALID_UPDATE_VERSION, "kraft.version 1 needs metadata.version %d (%s) or later.",
             METADATA_VERSION_CONTROLLERS, metadata_version_of(METADATA_VERSION_CONTROLLERS)->name);
-    return controller__require(c, CAPABILITY_DYNAMIC_QUORUM, KE_INVALID_UPDATE_VERSION);
+    return NO_REFUSAL;
 }
 
 static struct refusal check_update(struct controller *c, const struct kp_update_features_request *in,
@@ -171,9 +171,6 @@ static struct refusal check_update(struct controller *c, const struct kp_update_
                    : check_dynamic_quorum(c, in);
     if (slice_equal_str(u->feature, FEATURE_METADATA_VERSION))
         return check_metadata_version(c, now, level, type);
-    enum capability needed;
-    if (level > now && capability_of_feature(u->feature, &needed))
-        return controller__require(c, needed, KE_INVALID_UPDATE_VERSION);
     return NO_REFUSAL;
 }
 
@@ -243,11 +240,11 @@ void controller_activate(struct controller *c, const struct metadata_record *boo
     if (image_in_transaction(c->image))
         (void)record_list_add(records, METADATA_ABORT_TRANSACTION, 0);
     controller__keep_kafkas_min_isr(c, records);
-    if (!autopilot_knows_elections(visible)) // an older predecessor may register anew before the first sweep
+    if (!autopilot_knows_elections(visible)) // Kafka's predecessor may register anew before the first sweep
         autopilot_set_number(visible, "since", -1, records);
-    if (!release_cluster_can(visible, CAPABILITY_AUTOPILOT_NOTES, NULL)) // and it has not kept these current
+    if (cluster_runs_kafka(visible)) // and it has not kept these current
         private_state_clear(records, visible, PRIVATE_ABSENT);
-    if (mirror_in_use(visible)) // an older predecessor gave out the shared ids
+    if (mirror_in_use(visible)) // a predecessor of Kafka gave out the shared ids
         controller__take_producer_range(c, SLICE_NULL, records);
     if (image_metadata_version(visible) != 0)
         return;

@@ -176,7 +176,7 @@ static bool unfence(struct controller *c, const struct image_broker *b, struct r
     controller__stage_begin(c, &stage, records);
     controller_follow_min_isr(c, records);
     controller__staged(c, &stage, records);
-    bool may_lead = release_broker_can(b, CAPABILITY_DEFAULT_COPIES) || !min_isr_goes_by_factor(c->image);
+    bool may_lead = release_is_current(release_of_broker(b)) || !min_isr_goes_by_factor(c->image);
     if (may_lead) {
         autopilot_note_return(c, b->id, records);
         change_record(c, b, records)->fenced = -1;
@@ -273,6 +273,10 @@ void controller_broker_heartbeat(struct controller *c, const struct kp_broker_he
         return;
     }
     const struct image_broker *b = image_broker(c->image, in->broker_id);
+    if (release_is_unsupported(release_of_broker(b))) { // it registers anew, and is then told why not
+        out->error_code = KE_STALE_BROKER_EPOCH;
+        return;
+    }
     struct controller_session *session = controller_session_of(c->sessions, b->id, b->epoch);
     session->heard = c->now;
     session->heartbeat = c->now - c->waited;

@@ -64,7 +64,7 @@ static int32_t or_default(const struct image *img, int32_t chosen)
 {
     if (chosen > 0)
         return chosen;
-    return release_cluster_can(img, CAPABILITY_DEFAULT_COPIES, NULL) ? MIN_ISR_BY_FACTOR : 1;
+    return cluster_is_upgraded(img) ? MIN_ISR_BY_FACTOR : 1;
 }
 
 static int32_t wanted_with_elr(const struct controller *c)
@@ -79,8 +79,7 @@ static int32_t wanted_with_elr(const struct controller *c)
 static bool a_broker_has_less(const struct image *img, int32_t value)
 {
     for (const struct image_broker *b = NULL; value > 1 && (b = image_broker_next(img, b)) != NULL;)
-        if (file_count_of(b, FEATURE_MIN_ISR) < value &&
-            release_of(b->features, b->features_count) != RELEASE_STOCK)
+        if (file_count_of(b, FEATURE_MIN_ISR) < value && !broker_runs_kafka(b))
             return true;
     return false;
 }
@@ -131,7 +130,7 @@ void controller__keep_kafkas_min_isr(struct controller *c, struct record_list *r
         !slice_is_null(private_state_get(img, PRIVATE_DERIVED_CONFIGS, MIN_ISR)))
         return;
     const struct image_controller *n = image_controller_next(img, NULL);
-    while (n && release_of(n->features, n->features_count) != RELEASE_STOCK)
+    while (n && release_of_controller(n) != RELEASE_STOCK)
         n = image_controller_next(img, n);
     if (n)
         private_state_set(records, PRIVATE_DERIVED_CONFIGS, MIN_ISR, NO_MATCH);
@@ -210,15 +209,16 @@ static void follow_internal(struct controller *c, struct slice topic, const char
             private_state_set(records, PRIVATE_DERIVED_CONFIGS, topic, SLICE_NULL);
         return;
     }
-    // With no broker registered, nobody reports a file. To read that as "no file states the key" would
-    // replace the operator's value with the default, so the value stands.
-    if (!image_broker_next(img, NULL))
+    // Until a broker of a supported release registers, nobody reports a file. To read that as "no file states
+    // the key" would replace the operator's value with the default, so the value stands.
+    struct file_counts told = file_counts_of_brokers(img, feature);
+    if (told.highest == 0 && !told.has_silent)
         return;
     struct slice now = image_config_value(img, CONFIG_RESOURCE_TOPIC, topic, MIN_ISR);
     bool is_own = slice_is_null(copy) ? is_from_a_file(img, feature, now)
                                       : slice_equal(copy, slice_is_null(now) ? BY_FACTOR : now);
     // An older broker does not tell what its file has.
-    if (!is_own || !(slice_is_null(now) || release_cluster_can(img, CAPABILITY_DEFAULT_COPIES, NULL)))
+    if (!is_own || !(slice_is_null(now) || cluster_is_upgraded(img)))
         return;
     int32_t chosen = chosen_by_brokers(img, feature);
     bool by_factor = chosen == 0 && min_isr_goes_by_factor(img);

@@ -55,12 +55,9 @@ static struct refusal add_partitions(struct controller *c, const asked_topic *in
         return controller__refuse(c, KE_POLICY_VIOLATION,
                                   "One request can add at most %d partitions: split it.",
                                   CONTROLLER_RECORDS_MAX);
-    struct refusal no = controller__require_for_topic(c, in->name);
-    if (no.code != KE_NONE)
-        return no;
     struct placement placed;
-    no = in->assignments_count >= 0 ? manual_placement(c, in, more, factor, &placed)
-                                    : controller__place(c, t, more, factor, &placed);
+    struct refusal no = in->assignments_count >= 0 ? manual_placement(c, in, more, factor, &placed)
+                                                   : controller__place(c, t, more, factor, &placed);
     uint32_t before = records->count;
     for (int32_t i = 0; no.code == KE_NONE && i < more; i++)
         if (!controller__add_partition(c, records, topic_id(t), now + i,

@@ -247,18 +247,9 @@ static void even_out(struct controller *c, const struct ring *ring, struct place
     }
 }
 
-struct refusal controller__check_factor(struct controller *c, int32_t factor)
-{
-    return factor > 1 ? controller__require(c, CAPABILITY_REPLICATION, KE_INVALID_REPLICATION_FACTOR)
-                      : NO_REFUSAL;
-}
-
 struct refusal controller__place(struct controller *c, const struct image_topic *topic, int32_t count,
                                  int32_t factor, struct placement *out)
 {
-    struct refusal no = controller__check_factor(c, factor);
-    if (no.code != KE_NONE)
-        return no;
     struct racks racks;
     collect(c, &racks);
     if (factor < 1 || factor > racks.brokers)
@@ -366,5 +357,5 @@ struct refusal controller__check_assignment(struct controller *c, const broker_i
         return controller__refuse(c, KE_INVALID_REPLICA_ASSIGNMENT,
                                   "The assignment gives one partition %d replica(s) and others %d.", count,
                                   factor);
-    return controller__check_factor(c, count);
+    return NO_REFUSAL;
 }

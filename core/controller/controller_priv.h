@@ -20,10 +20,8 @@ struct refusal {
 struct refusal controller__refuse(struct controller *c, enum kafka_error code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 
-// The upgrade gate: refuses with `code`, naming the node, while a registered one lacks the capability.
-struct refusal controller__require(struct controller *c, enum capability what, enum kafka_error code);
-// The same for new partitions of the topic with this name.
-struct refusal controller__require_for_topic(struct controller *c, struct slice name);
+// The upgrade gate: refuses with `code` while a node of Apache Kafka is registered, which cannot do `action`.
+struct refusal controller__require_kraft(struct controller *c, const char *action, enum kafka_error code);
 
 // Whether a new topic may have this name.
 struct refusal controller__check_topic_name(struct controller *c, struct slice name);
@@ -95,8 +93,6 @@ struct refusal controller__check_replicas(struct controller *c, const broker_id 
 // Judges replicas that a user has listed; `factor` -1 = any, else the number that other partitions have.
 struct refusal controller__check_assignment(struct controller *c, const broker_id *ids, int32_t count,
                                             int32_t factor);
-// The upgrade gate for partitions of `factor` replicas.
-struct refusal controller__check_factor(struct controller *c, int32_t factor);
 
 // ---- change of a partition (partition_change.c) ----
 enum election {

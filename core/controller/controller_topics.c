@@ -242,8 +242,6 @@ static struct refusal create_topic(struct controller *c, const creatable_topic *
     struct placement placed;
     struct refusal no = check_name(c, in->name, shapes);
     if (no.code == KE_NONE)
-        no = controller__require_for_topic(c, in->name);
-    if (no.code == KE_NONE)
         no = topic_configs(c, in, &configs);
     if (no.code == KE_NONE)
         no = placement_of(c, in, &placed);

@@ -14,10 +14,6 @@ static struct refusal check(struct controller *c, struct slice cluster_id, node_
                                   "The request is for cluster " SLICE_FMT ", but this is cluster " SLICE_FMT
                                   ".",
                                   SLICE_ARG(cluster_id), SLICE_ARG(c->opts->cluster_id));
-    struct errmsg why;
-    if (c->kraft_version < 1 && !release_cluster_can(c->image, CAPABILITY_DYNAMIC_QUORUM, &why))
-        return controller__refuse(c, KE_UNSUPPORTED_VERSION,
-                                  "The voters of a static quorum cannot be changed. %s", why.text);
     if (c->kraft_version < 1)
         return controller__refuse(c, KE_UNSUPPORTED_VERSION,
                                   "The voters of a static quorum cannot be changed. First make it dynamic: "

@@ -41,7 +41,7 @@ int32_t default_factor_named(const struct controller *c, struct slice topic)
     if (topic_name_is_internal(topic))
         return 0;
     // Older nodes do not tell what their files have, and would pass for files without the key.
-    if (c->opts->replication_factor > 0 && !release_cluster_can(c->image, CAPABILITY_DEFAULT_COPIES, NULL))
+    if (c->opts->replication_factor > 0 && !cluster_is_upgraded(c->image))
         return c->opts->replication_factor;
     return file_counts_choice(
         file_counts_of_brokers(c->image, FEATURE_FACTOR),
@@ -57,14 +57,14 @@ int32_t default_factor_of(const struct controller *c, struct slice topic)
         return factor;
     for (const struct image_broker *b = NULL; factor < FULL_FACTOR && (b = image_broker_next(c->image, b));)
         factor += !drain__why_closed(c->image, b->id);
-    return factor > 1 && release_cluster_can(c->image, CAPABILITY_REPLICATION, NULL) ? factor : 1;
+    return factor > 1 ? factor : 1;
 }
 
 void default_factor_follow(const struct image *img, struct record_list *records)
 {
     struct kp_topic_record *r = &records->items[records->count - 1].body.topic;
     kp_tag_add_flag(&r->unknown_tags, KP_TAG_DEFAULT_FACTOR, records->arena);
-    if (!release_cluster_can(img, CAPABILITY_DEFAULT_COPIES, NULL))
+    if (!cluster_is_upgraded(img))
         private_section_set(records, section_of(r->topic_id), FOLLOWS, SLICE_LIT("true"));
 }
 

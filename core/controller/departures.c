@@ -18,10 +18,9 @@ static bool can_depart(const struct image *img, enum fence_reason reason)
     return reason == FENCE_SILENT || (is_failure(reason) && controller__elr_enabled(img));
 }
 
-// A controller of release 0.6.0 ends such a departure too, at the latest after one session timeout.
 bool departure_may_follow_fence(const struct image *img, enum fence_reason reason)
 {
-    return can_depart(img, reason) && release_cluster_can(img, CAPABILITY_LARGE_CLUSTERS, NULL);
+    return can_depart(img, reason) && !cluster_runs_kafka(img);
 }
 
 // If the ELR is turned off during a departure, the leaders must still move. They then shrink their ISRs

@@ -56,8 +56,8 @@ static enum election_penalty penalty_of(const struct controller *c, const struct
             session_of(c, b)->liveness == NODE_LIVENESS_MISSING)
             continue; // it would follow no other leader either
         peers++;
-        inbound += !silent_brokers_misses(session, self, b->id);
-        outbound += !silent_brokers_misses(session_of(c, b), b, id);
+        inbound += !silent_brokers_misses(session, b->id);
+        outbound += !silent_brokers_misses(session_of(c, b), id);
     }
     if (inbound < peers && (1 + inbound < COMMITTERS_MIN ||
                             1 + inbound < min_isr_effective_of(c->image, p, controller__min_isr(c, t))))
@@ -84,7 +84,7 @@ static bool is_replaced_at_once(struct controller *c, broker_id leader, enum ele
     if (penalty >= PENALTY_CANNOT_DIAL)
         return true;
     return demotion_may_hand_over(&session_of(c, image_broker(c->image, leader))->latency) &&
-           (penalty == PENALTY_SLOW || !release_cluster_can(c->image, CAPABILITY_HAND_OVER, NULL));
+           (penalty == PENALTY_SLOW || cluster_runs_kafka(c->image));
 }
 
 static broker_id find_successor(struct controller *c, const struct image_walk *w)
@@ -92,7 +92,7 @@ static broker_id find_successor(struct controller *c, const struct image_walk *w
     const struct image_partition *p = w->partition;
     enum election_penalty least = penalty_of(c, w->topic, p, p->leader, LEADER_NONE);
     if (least > PENALTY_NONE && !is_replaced_at_once(c, p->leader, least) &&
-        (partition_successor(p) != LEADER_NONE || !release_cluster_can(c->image, CAPABILITY_HAND_OVER, NULL)))
+        (partition_successor(p) != LEADER_NONE || cluster_runs_kafka(c->image)))
         return LEADER_NONE;
     broker_id successor = LEADER_NONE;
     for (int32_t i = 0; i < p->replicas_count && least > PENALTY_NONE; i++) {

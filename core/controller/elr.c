@@ -13,11 +13,9 @@ typedef int32_t staying_fn(const struct controller *c, const struct image_topic 
 
 bool elr_ends_at_election(const struct image *img)
 {
-    for (const struct image_controller *n = NULL; (n = image_controller_next(img, n)) != NULL;) {
-        int16_t release = release_of(n->features, n->features_count);
-        if (release < RELEASE_0_6 || release == RELEASE_STOCK)
+    for (const struct image_controller *n = NULL; (n = image_controller_next(img, n)) != NULL;)
+        if (release_of_controller(n) == RELEASE_STOCK)
             return false;
-    }
     return true;
 }
 

@@ -16,7 +16,7 @@ struct refusal elr_follow_configs(struct controller *c, uint32_t first, struct r
 // replicas that were still listed.
 void elr_drop_leftovers(struct controller *c, struct record_list *records);
 // Whether every registered controller ends the ELR when it elects a leader that commits alone. Apache Kafka
-// and the releases before 0.6.0 do not, so they must never find two eligible replicas under a minimum of 1.
+// does not, so it must never find two eligible replicas under a minimum of 1.
 bool elr_ends_at_election(const struct image *img);
 
 #endif

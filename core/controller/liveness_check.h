@@ -4,7 +4,7 @@
 // A controller asks only while it has a reason to suspect a node, by polling this table several times per
 // timeout. A node is missing once a question has gone unanswered for a whole timeout in which the polls never
 // stopped: a controller that was paused itself starts again. Nodes that have never answered, such as those of
-// Apache Kafka and of older releases, are never missing.
+// Apache Kafka, are never missing.
 #ifndef KRAFT_CONTROLLER_LIVENESS_CHECK_H
 #define KRAFT_CONTROLLER_LIVENESS_CHECK_H
 

@@ -216,7 +216,7 @@ static void remember_leader(struct partition_change *b, broker_id leader)
 // ---- around an election ----
 bool partition_change__asks_leader(const struct partition_change *b)
 {
-    return release_cluster_can(b->c->image, CAPABILITY_HAND_OVER, NULL);
+    return !cluster_runs_kafka(b->c->image);
 }
 
 // A snapshot of a disk may have passed for the whole log of a replica, and would win the next election. So
@@ -381,7 +381,7 @@ static void complete_reassignment(struct partition_change *b)
         if (!contains(isr, isr_count, replicas[i]) &&
             (needs_all || contains(b->adding, b->adding_count, replicas[i])))
             return;
-    if (!copies && !b->intact && release_cluster_can(b->c->image, CAPABILITY_SHRINK_CHECK, NULL))
+    if (!copies && !b->intact && !cluster_runs_kafka(b->c->image))
         return;
     struct partition_change completed = *b;
     completed.isr = isr;
@@ -515,7 +515,7 @@ struct kp_partition_change_record *partition_change__add_record(struct controlle
     return &m->body.partition_change;
 }
 
-// An older broker does not tell of all that it has lost.
+// Apache Kafka does not tell of all that it has lost.
 void partition_change__set_leader(struct controller *c, struct kp_partition_change_record *r,
                                   broker_id leader)
 {
@@ -523,7 +523,7 @@ void partition_change__set_leader(struct controller *c, struct kp_partition_chan
     if (leader == LEADER_NO_CHANGE || !autopilot_keeps_notes(c->image))
         return;
     const struct image_broker *b = image_broker(c->image, leader);
-    if (!b || release_broker_can(b, CAPABILITY_AUTOPILOT))
+    if (!b || !broker_runs_kafka(b))
         kp_tag_add_flag(&r->unknown_tags, KP_TAG_CLEAN_ELECTION, c->arena);
 }
 

@@ -11,8 +11,6 @@
 #include "core/metadata/release.h"
 #include "core/protocol/kraft_tags.h"
 
-#define SHORT_LIST_MAX 32 // brokers that a heartbeat names without CAPABILITY_LARGE_CLUSTERS
-
 static int compare_ids(const void *a, const void *b)
 {
     broker_id x = *(const broker_id *)a, y = *(const broker_id *)b;
@@ -24,12 +22,9 @@ static bool lists(const struct controller_session *session, broker_id id)
     return bsearch(&id, session->missed, session->missed_count, sizeof id, compare_ids) != NULL;
 }
 
-bool silent_brokers_misses(const struct controller_session *session, const struct image_broker *witness,
-                           broker_id id)
+bool silent_brokers_misses(const struct controller_session *session, broker_id id)
 {
-    return lists(session, id) || session->missed_count == SESSION_MISSED_MAX ||
-           (session->missed_count == SHORT_LIST_MAX &&
-            !release_broker_can(witness, CAPABILITY_LARGE_CLUSTERS));
+    return lists(session, id) || session->missed_count == SESSION_MISSED_MAX;
 }
 
 void silent_brokers_note_heartbeat(struct controller_session *session, const struct kp_unknown_tags *tags)

@@ -18,8 +18,7 @@
 // Takes the list of silent brokers from the tags of a heartbeat.
 void silent_brokers_note_heartbeat(struct controller_session *session, const struct kp_unknown_tags *tags);
 // Whether `witness`, whose session this is, misses broker `id`. A list that is at its limit stands for all.
-bool silent_brokers_misses(const struct controller_session *session, const struct image_broker *witness,
-                           broker_id id);
+bool silent_brokers_misses(const struct controller_session *session, broker_id id);
 bool silent_brokers_is_named(struct controller *c, broker_id id); // by an unfenced broker
 // Whether `b` is unfenced and alive. One that takes no part in the liveness check counts unless it is named.
 bool silent_brokers_is_responsive(struct controller *c, const struct image_broker *b);

@@ -97,7 +97,7 @@ bool group_history_is_kept(const struct shard *s)
     struct layers layers;
     struct config_chain c = chain_of(s, SLICE_NULL, &layers);
     return cluster_undo_ms(s->image, config_resolve_text(&c, CONFIG_KIND_BROKER, UNDO_TIME_KEY)) > 0 &&
-           release_cluster_can(s->image, CAPABILITY_HISTORY, NULL);
+           !cluster_runs_kafka(s->image);
 }
 
 // The broker's bounds may have changed since the value was set, so it is clamped.
@@ -196,8 +196,6 @@ bool group_consumer_protocol_enabled(const struct image *image, const struct con
 bool group_streams_enabled(const struct image *image, const struct config_values *config, struct errmsg *why)
 {
     const char *remedy = NULL;
-    if (!release_cluster_can(image, CAPABILITY_STREAMS_GROUPS, why))
-        return false;
     if (image_feature_level(image, SLICE_LIT("streams.version")) < 1)
         remedy = "Turn them on with: kraft-admin features set --feature streams.version=1";
     else if (!protocol_is_listed(config, "streams"))

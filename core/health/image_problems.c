@@ -26,8 +26,7 @@ static bool is_out_for_maintenance(const struct image *image, const struct image
 {
     const struct image_broker *b = image_broker(image, id);
     return p->isr_count > 1 && demotion_of(image, id).state == DEMOTION_MAINTENANCE &&
-           image_broker_serves(b, partition_directory_of(p, id)) &&
-           release_cluster_can(image, CAPABILITY_HAND_OVER, NULL);
+           image_broker_serves(b, partition_directory_of(p, id)) && !cluster_runs_kafka(image);
 }
 
 // Unlike Kafka's count, this is not made up for by a move's new replicas.
@@ -198,18 +197,6 @@ static void examine_releases(struct problems *list, const struct image *image)
             problems_add(list, PROBLEM_MIXED_RELEASES, OF_CLUSTER, "controller %d", c->id);
 }
 
-// A feature is raised only once the upgrade is through, so until then nobody is asked to.
-static bool could_have_elr(const struct image *image)
-{
-    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b));)
-        if (release_order(b->features, b->features_count) < RELEASE_CURRENT)
-            return false;
-    for (const struct image_controller *c = NULL; (c = image_controller_next(image, c));)
-        if (release_order(c->features, c->features_count) < RELEASE_CURRENT)
-            return false;
-    return true;
-}
-
 void problems_of_image(struct problems *list, const struct image *image, int32_t file_min_isr,
                        struct broker_list voters)
 {
@@ -224,7 +211,7 @@ void problems_of_image(struct problems *list, const struct image *image, int32_t
             receives_under_tiny_throttle(image, b->id, list->arena))
             problems_add(list, PROBLEM_TINY_THROTTLE, OF_NODE(b->id), NULL);
     }
-    bool lacks_elr = image_feature_level(image, SLICE_LIT(FEATURE_ELR)) < 1 && could_have_elr(image);
+    bool lacks_elr = image_feature_level(image, SLICE_LIT(FEATURE_ELR)) < 1 && cluster_is_upgraded(image);
     struct rack_risk *racks = rack_risks_create(image, list->arena);
     for (const struct image_topic *t = NULL; (t = image_topic_next(image, t));)
         examine_topic(list, image, t, min_isr_configured(image, t, file_min_isr), brokers_up, lacks_elr,

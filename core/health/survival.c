@@ -67,8 +67,7 @@ static struct flush_keys flush_keys_of_broker(const struct image *image, const s
 {
     struct flush_keys keys = flush_keys_of(broker_value(image, b, "log.flush.interval.messages"),
                                            broker_value(image, b, "log.flush.interval.ms"));
-    int16_t release = release_of(b->features, b->features_count);
-    keys.syncs_by_default = release >= RELEASE_0_8 && release != RELEASE_STOCK;
+    keys.syncs_by_default = release_is_current(release_of_broker(b));
     return keys;
 }
 
@@ -131,7 +130,7 @@ static void judge_power_cut(struct survival_facts *f, const struct image *image,
     for (int32_t i = 0; i < m->brokers_count; i++) {
         brokers[i] = flush_keys_of_broker(image, m->nodes[i].broker);
         syncs_new_topic &= syncs_each_write((struct flush_keys){0}, brokers[i]);
-        f->has_unknown_files |= !release_broker_can(m->nodes[i].broker, CAPABILITY_STORED_DEFAULTS);
+        f->has_unknown_files |= broker_runs_kafka(m->nodes[i].broker);
     }
     for (const struct image_topic *t = NULL; (t = image_topic_next(image, t));)
         if (!is_synced(image, t, m, brokers))

@@ -82,11 +82,10 @@ struct impact_readers {
 
 // What decides whether `kraft-admin undo` could take a change back.
 struct impact_undo {
-    int64_t ms;    // for how long the cluster keeps what is removed; may be IMPACT_UNKNOWN
-    bool tiered;   // the topic
-    bool copy;     // the topic follows a mirror
-    bool mirrored; // it does; or it did, and the controller is older than 0.7.0
-    bool share;    // the group
+    int64_t ms;  // for how long the cluster keeps what is removed; may be IMPACT_UNKNOWN
+    bool tiered; // the topic
+    bool copy;   // the topic follows a mirror
+    bool share;  // the group
 };
 
 // The sums of impact_add_segments.

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "core/config/cleanup_change.h"
+#include "core/config/key.h"
 #include "core/metadata/release.h"
 
 static const struct image_feature_range *mark_of(const struct image_broker *b)
@@ -23,7 +23,7 @@ bool cluster_defaults_bind(const struct image_broker *b)
 bool cluster_defaults_bound_before_0_8(const struct image_broker *b)
 {
     const struct image_feature_range *mark = mark_of(b);
-    return mark && mark->max < RELEASE_0_8;
+    return mark && mark->max < RELEASE_CURRENT;
 }
 
 bool cluster_defaults_exist(const struct image *img)
@@ -39,10 +39,13 @@ struct default_line cluster_default(const struct image *img, const struct topic_
     return default_line_parse(private_state_get(img, PRIVATE_TOPIC_DEFAULTS, slice_str(d->name)));
 }
 
+// The registrations that unsupported releases have left name only some keys, unless the stored defaults bound
+// them. There, a missing key must not pass for a file without it.
 bool broker_tells_default(const struct image_broker *b, const struct topic_default *d)
 {
-    return release_broker_can(b, CAPABILITY_STORED_DEFAULTS) ||
-           (release_broker_can(b, CAPABILITY_PROTECTION) && cleanup_change_depends_on(slice_str(d->name)));
+    if (release_is_unsupported(release_of_broker(b)) && !cluster_defaults_bind(b))
+        return broker_file_default(b, d).key.len > 0;
+    return !broker_runs_kafka(b);
 }
 
 struct default_line broker_file_default(const struct image_broker *b, const struct topic_default *d)

@@ -93,11 +93,10 @@ enum demotion_state demotion_of_follower(enum demotion_state state, const struct
     return awaited && demotion_can_stand_in(state) ? DEMOTION_REJOINED : state;
 }
 
-// A controller of an earlier release would neither keep the mark up to date nor make a stop wait.
+// A controller of Kafka would neither keep the mark up to date nor make a stop wait.
 bool demotion_has_caught_up(const struct image *img, const struct image_broker *b)
 {
-    return b->epoch > 0 && demotion_of(img, b->id).caught_up == b->epoch &&
-           release_cluster_can(img, CAPABILITY_HAND_OVER, NULL);
+    return b->epoch > 0 && demotion_of(img, b->id).caught_up == b->epoch && !cluster_runs_kafka(img);
 }
 
 bool brokers_differ_in_rack(const struct image_broker *a, const struct image_broker *b)

@@ -41,7 +41,7 @@ int32_t min_isr_uncounted(const struct image *image, int32_t leader, int32_t add
     if (adding_count == 0 || elr_count > 0)
         return 0;
     const struct image_broker *broker = image_broker(image, leader);
-    return broker && release_broker_can(broker, CAPABILITY_STEADY_MIN_ISR) ? adding_count : 0;
+    return broker && !broker_runs_kafka(broker) ? adding_count : 0;
 }
 
 int32_t min_isr_uncounted_of(const struct image *image, const struct image_partition *p)

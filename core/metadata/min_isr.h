@@ -7,7 +7,7 @@
 //
 // Replicas that a move is adding do not count until the move completes, so the minimum stays what it was
 // before the move. They do count:
-// - under a leader of an earlier release or of Apache Kafka, because that leader counts them;
+// - under a leader of Apache Kafka, because that leader counts them;
 // - while there are eligible leader replicas. These must hold every committed record, and a controller that
 //   counts all replicas may have chosen them.
 //

@@ -1,69 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Release levels of registered nodes, and the table of what each level can do.
+// Reads the release levels of registered nodes, and answers the gate's questions.
 #include "core/metadata/release.h"
 
-#include <stdio.h>
-
-#include "core/base/assert.h"
-#include "core/config/key_since.h"
-#include "core/metadata/config_gate.h"
 #include "core/metadata/metadata_version.h"
-
-struct requirement {
-    int16_t since;       // first release level that has it
-    bool stock;          // Apache Kafka has it
-    const char *action;  // completes "cannot ..."
-    const char *feature; // feature that needs it; may be NULL
-    const char *topic;   // internal topic that needs it; may be NULL
-};
-
-static const struct requirement capabilities[CAPABILITY_COUNT] = {
-    [CAPABILITY_REPLICATION] = {RELEASE_REPLICATED, true, "replicate partitions", NULL, NULL},
-    [CAPABILITY_REASSIGNMENT] = {RELEASE_REPLICATED, true, "move replicas", NULL, NULL},
-    [CAPABILITY_SECURITY] = {RELEASE_REPLICATED, true, "enforce ACLs, logins or quotas", NULL, NULL},
-    [CAPABILITY_TOKENS] = {RELEASE_HAND_OVER, true, "accept delegation tokens", NULL, NULL},
-    [CAPABILITY_GROUPS] = {RELEASE_REPLICATED, true, "coordinate consumer groups", "group.version",
-                           "__consumer_offsets"},
-    [CAPABILITY_TRANSACTIONS] = {RELEASE_TRANSACTIONS, true, "take part in transactions",
-                                 "transaction.version", "__transaction_state"},
-    [CAPABILITY_TXN_OUTCOMES] = {RELEASE_0_7, false, "tell how a transaction has ended", NULL, NULL},
-    [CAPABILITY_ELR] = {RELEASE_REPLICATED, true, "use eligible leader replicas", FEATURE_ELR, NULL},
-    [CAPABILITY_OWN_RECORDS] = {RELEASE_REPLICATED, false, "read this release's metadata records", NULL,
-                                NULL},
-    [CAPABILITY_REPAIR] = {RELEASE_REPAIR, false, "verify or repair logs", NULL, NULL},
-    [CAPABILITY_DYNAMIC_QUORUM] = {RELEASE_REPAIR, true, "follow a static quorum that becomes dynamic",
-                                   FEATURE_KRAFT_VERSION, NULL},
-    [CAPABILITY_SHARE_GROUPS] = {RELEASE_REPAIR, true, "serve share groups", "share.version",
-                                 "__share_group_state"},
-    [CAPABILITY_SHRINK_CHECK] = {RELEASE_HAND_OVER, false, "verify a log before replicas are removed", NULL,
-                                 NULL},
-    [CAPABILITY_TIERING] = {RELEASE_REPAIR, false, "use Kraft's tiered storage", NULL, NULL},
-    [CAPABILITY_AUTOPILOT] = {RELEASE_HAND_OVER, false, "work with the autopilot", NULL, NULL},
-    [CAPABILITY_STREAMS_GROUPS] = {RELEASE_HAND_OVER, true, "serve streams groups", "streams.version", NULL},
-    [CAPABILITY_MIRROR_SWITCHES] = {RELEASE_0_4, false,
-                                    "reverse a mirror, promote a part of it or run a drill", NULL, NULL},
-    [CAPABILITY_MIRRORING] = {RELEASE_HAND_OVER, false, "mirror topics", NULL, NULL},
-    [CAPABILITY_COPIED_STATE] = {RELEASE_0_4, false, "store what a mirror has copied", NULL, NULL},
-    [CAPABILITY_STEADY_MIN_ISR] = {RELEASE_0_4, false, "keep the minimum ISR during a move", NULL, NULL},
-    [CAPABILITY_PROTECTION] = {RELEASE_0_5, false, "protect topics", NULL, NULL},
-    [CAPABILITY_LOGIN_REPORTS] = {RELEASE_0_4, false, "report its logins", NULL, NULL},
-    [CAPABILITY_GIVE_UP] = {RELEASE_0_4, false, "give up damaged records", NULL, NULL},
-    [CAPABILITY_BACKUP_RESTORES] = {RELEASE_0_5, false, "restore a backup", NULL, NULL},
-    [CAPABILITY_FORKLESS_RESTORES] = {RELEASE_0_6, false, "end a restore without a marker", NULL, NULL},
-    [CAPABILITY_RESTORES] = {RELEASE_0_4, false, "set a replaced log aside", NULL, NULL},
-    [CAPABILITY_AUTOPILOT_NOTES] = {RELEASE_0_4, false, "heal beside a plan or within a broker", NULL, NULL},
-    [CAPABILITY_LARGE_CLUSTERS] = {RELEASE_0_6, false, "keep its own plots", NULL, NULL},
-    [CAPABILITY_DEMOTION] = {RELEASE_0_6, false, "demote a broker", NULL, NULL},
-    [CAPABILITY_PLAN_THROTTLE] = {RELEASE_0_7, false, "take a throttle from a plan", NULL, NULL},
-    [CAPABILITY_HISTORY] = {RELEASE_0_5, false, "keep a history for an undo", NULL, NULL},
-    [CAPABILITY_HAND_OVER] = {RELEASE_0_7, false, "hand over to a named successor", NULL, NULL},
-    [CAPABILITY_LINKED_REBUILDS] = {RELEASE_0_6, false, "undo a removal without a copy", NULL, NULL},
-    [CAPABILITY_STORED_DEFAULTS] = {RELEASE_0_6, false, "follow the cluster's defaults", NULL, NULL},
-    [CAPABILITY_TIMELINE] = {RELEASE_0_6, false, "record changes", NULL, NULL},
-    [CAPABILITY_SHARE_POSITIONS] = {RELEASE_0_7, false, "keep the positions of share groups", NULL, NULL},
-    [CAPABILITY_TIER_CUTS] = {RELEASE_0_7, false, "cut a remote tier", NULL, NULL},
-    [CAPABILITY_DEFAULT_COPIES] = {RELEASE_0_8, false, "tell the counts of replicas in its file", NULL, NULL},
-};
 
 // What the first release registers, in its order. Frozen: it does not follow feature_ranges().
 static const struct feature_range first_release[] = {
@@ -147,16 +86,23 @@ bool feature_is_default(struct slice name, struct slice *key, struct slice *valu
 
 const char *release_name(int16_t level)
 {
-    static const char *const names[RELEASE_CURRENT + 1] = {
-        [RELEASE_FIRST] = "0.1.0",  [RELEASE_REPLICATED] = "0.1.0", [RELEASE_TRANSACTIONS] = "0.1.0",
-        [RELEASE_REPAIR] = "0.2.0", [RELEASE_HAND_OVER] = "0.3.0",  [RELEASE_0_4] = "0.4.0",
-        [RELEASE_0_5] = "0.5.0",    [RELEASE_0_6] = "0.6.0",        [RELEASE_0_7] = "0.7.0",
-        [RELEASE_0_8] = "0.8.0"};
+    static const char *const names[RELEASE_CURRENT + 1] = {"0.1.0", "0.1.0", "0.1.0", "0.2.0", "0.3.0",
+                                                           "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"};
     if (level == RELEASE_STOCK)
         return "Apache Kafka";
     if (level < RELEASE_FIRST)
         return "unknown";
     return level > RELEASE_CURRENT ? "newer" : names[level];
+}
+
+int16_t release_of_broker(const struct image_broker *b)
+{
+    return release_of(b->features, b->features_count);
+}
+
+int16_t release_of_controller(const struct image_controller *c)
+{
+    return release_of(c->features, c->features_count);
 }
 
 // A fenced broker's registration may be left over from before the node became only a controller.
@@ -165,92 +111,46 @@ const char *release_name_of_node(const struct image *image, node_id id)
     const struct image_broker *b = image_broker(image, id);
     const struct image_controller *c = image_controller(image, id);
     if (b && !(b->fenced && c))
-        return release_name(release_of(b->features, b->features_count));
-    return c ? release_name(release_of(c->features, c->features_count)) : NULL;
+        return release_name(release_of_broker(b));
+    return c ? release_name(release_of_controller(c)) : NULL;
 }
 
-static bool meets(int16_t level, const struct requirement *r)
+static const struct image_broker *find_broker(const struct image *image, int16_t level)
 {
-    return level == RELEASE_STOCK ? r->stock : level >= r->since;
+    const struct image_broker *b = image_broker_next(image, NULL);
+    while (b && release_of_broker(b) != level)
+        b = image_broker_next(image, b);
+    return b;
 }
 
-bool release_can(int16_t level, enum capability what)
+static const struct image_controller *find_controller(const struct image *image, int16_t level)
 {
-    return meets(level, &capabilities[what]);
+    const struct image_controller *c = image_controller_next(image, NULL);
+    while (c && release_of_controller(c) != level)
+        c = image_controller_next(image, c);
+    return c;
 }
 
-static bool node_can(const char *role, node_id id, int16_t level, const struct requirement *what,
-                     struct errmsg *why)
+bool cluster_runs_kafka(const struct image *image)
 {
-    bool stock = level == RELEASE_STOCK;
-    if (meets(level, what))
-        return true;
-    if (why)
-        (void)err_set(
-            why, ERR_UNSUPPORTED,
-            "%s %d runs %s, which cannot %s. %s it, or if it is gone for good, use kraft-admin %s %d.", role,
-            id, stock ? "Apache Kafka" : "an older Kraft release", what->action,
-            stock ? "Replace" : "Upgrade",
-            strcmp(role, "Broker") == 0 ? "brokers unregister" : "quorum remove", id);
-    return false;
+    return find_broker(image, RELEASE_STOCK) || find_controller(image, RELEASE_STOCK);
 }
 
-bool release_broker_can(const struct image_broker *broker, enum capability what)
+int cluster_require_kraft(const struct image *image, const char *action, struct errmsg *why)
 {
-    return release_can(release_of(broker->features, broker->features_count), what);
+    const struct image_broker *b = find_broker(image, RELEASE_STOCK);
+    const struct image_controller *c = b ? NULL : find_controller(image, RELEASE_STOCK);
+    if (!b && !c)
+        return 0;
+    node_id id = b ? b->id : c->id;
+    return err_set(why, ERR_UNSUPPORTED,
+                   "%s %d runs Apache Kafka, which cannot %s. Replace it, or if it is gone for good, use "
+                   "kraft-admin %s %d.",
+                   b ? "Broker" : "Controller", id, action, b ? "brokers unregister" : "quorum remove", id);
 }
 
-static bool cluster_can(const struct image *image, const struct requirement *what, struct errmsg *why)
+bool cluster_is_upgraded(const struct image *image)
 {
-    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b)) != NULL;)
-        if (!node_can("Broker", b->id, release_of(b->features, b->features_count), what, why))
-            return false;
-    for (const struct image_controller *c = NULL; (c = image_controller_next(image, c)) != NULL;)
-        if (!node_can("Controller", c->id, release_of(c->features, c->features_count), what, why))
-            return false;
-    return true;
-}
-
-bool release_cluster_can(const struct image *image, enum capability what, struct errmsg *why)
-{
-    return cluster_can(image, &capabilities[what], why);
-}
-
-static int16_t level_of_version(const char *version)
-{
-    int16_t level = RELEASE_FIRST;
-    while (level <= RELEASE_CURRENT && strcmp(release_name(level), version) != 0)
-        level++;
-    MUST(level <= RELEASE_CURRENT); // `since` in core/config/keys must be a name of release_name()
-    return level;
-}
-
-bool release_cluster_obeys(const struct image *image, const struct config_key *key, struct errmsg *why)
-{
-    const struct config_since *row = config_since_table;
-    while (row->key && row->key != key)
-        row++;
-    if (!row->key)
-        return true;
-    char action[128];
-    (void)snprintf(action, sizeof action, "obey %s", row->key->name);
-    struct requirement r = {
-        .since = level_of_version(row->version), .stock = !(row->key->flags & CONFIG_OURS), .action = action};
-    return cluster_can(image, &r, why);
-}
-
-bool capability_of_feature(struct slice feature, enum capability *out)
-{
-    for (*out = 0; *out < CAPABILITY_COUNT; (*out)++)
-        if (capabilities[*out].feature && slice_equal_str(feature, capabilities[*out].feature))
-            return true;
-    return false;
-}
-
-bool capability_of_topic(struct slice topic, enum capability *out)
-{
-    for (*out = 0; *out < CAPABILITY_COUNT; (*out)++)
-        if (capabilities[*out].topic && slice_equal_str(topic, capabilities[*out].topic))
-            return true;
-    return false;
+    return !cluster_runs_kafka(image) && !find_broker(image, RELEASE_PREVIOUS) &&
+           !find_controller(image, RELEASE_PREVIOUS);
 }

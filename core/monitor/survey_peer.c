@@ -67,10 +67,8 @@ static struct survey_peer *peer_of(struct monitor *m, broker_id id)
 
 static bool ask_remote(struct survey_peer *p, const struct image_broker *b, const stats_request *request)
 {
-    int16_t release = release_of(b->features, b->features_count);
     struct broker_address unused;
-    if (release == RELEASE_FIRST || release == RELEASE_STOCK ||
-        !broker_client_find_listener(&p->client, b, NULL, &unused))
+    if (broker_runs_kafka(b) || !broker_client_find_listener(&p->client, b, NULL, &unused))
         return false;
     p->message = *request;
     return broker_client_send(&p->client, &p->request) == 0;

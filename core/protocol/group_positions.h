@@ -27,7 +27,7 @@ struct group_coverage {
     int32_t count;
     bool is_unknown; // nothing tells what one of the lists covers
 };
-// The request must have had KP_TAG_MIRROR. Apache Kafka and older releases ignore that, so their lists are
+// The request must have had KP_TAG_MIRROR. Apache Kafka ignores that, so its lists are
 // taken to cover what they lead. `leaders` has the leader of each partition, or is empty for a user who may
 // not describe the topic.
 void group_coverage_add(struct group_coverage *c, const struct kp_list_groups_response *list,

@@ -327,7 +327,7 @@ int64_t kp_tag_get_segment_age(const struct kp_unknown_tags *tags)
 }
 
 // KP_TAG_DISQUALIFIES, KP_TAG_INTACT, KP_TAG_HAND_OVER and KP_TAG_REPEATED_PROPOSAL. Each is set whatever its
-// value, and so is KP_TAG_HEARD_WITHIN, in which release 0.2.0 sends an int32.
+// value.
 //   0  int8  1
 #define PROPOSAL_FLAG SLICE_LIT("\1")
 
@@ -348,7 +348,6 @@ struct kp_proposal_flags kp_tag_get_proposal_flags(const struct kp_unknown_tags 
 {
     return (struct kp_proposal_flags){.repeated = kp_tag_has(tags, KP_TAG_REPEATED_PROPOSAL),
                                       .hand_over = kp_tag_has(tags, KP_TAG_HAND_OVER),
-                                      .heard_within = kp_tag_has(tags, KP_TAG_HEARD_WITHIN),
                                       .intact = kp_tag_has(tags, KP_TAG_INTACT),
                                       .disqualifies = kp_tag_has(tags, KP_TAG_DISQUALIFIES)};
 }

@@ -16,7 +16,8 @@
 #define KP_TAG_UNCLEANABLE_REASON 10000
 // BrokerRegistration response that refuses: waiting will not free the id. Says who holds it, as UTF-8.
 #define KP_TAG_ID_TAKEN 10000
-// The same: why it is refused for any other reason, as UTF-8.
+// The same: why it is refused for any other reason, as UTF-8. In a ControllerRegistration response: the
+// controller's release is unsupported.
 #define KP_TAG_NOT_REGISTERED 10003
 // DescribeQuorum response, per observer that is a controller: its listener as text, NAME://HOST:PORT.
 #define KP_TAG_CONTROLLER_LISTENER 10000
@@ -223,13 +224,11 @@ struct kp_span kp_tag_get_span(const struct kp_unknown_tags *tags);
 
 #define KP_TAG_REPEATED_PROPOSAL 10000
 #define KP_TAG_HAND_OVER 10002
-#define KP_TAG_HEARD_WITHIN 10003
 #define KP_TAG_INTACT 10020
 #define KP_TAG_DISQUALIFIES 10110
 struct kp_proposal_flags {
-    bool repeated;     // an earlier copy of this proposal may still arrive
-    bool hand_over;    // the one member of the proposed ISR is to lead, and the ISR stays as it is
-    bool heard_within; // the hand-over is for silent followers; only release 0.2.0 writes it
+    bool repeated;  // an earlier copy of this proposal may still arrive
+    bool hand_over; // the one member of the proposed ISR is to lead, and the ISR stays as it is
     bool intact; // from any replica, with an empty ISR: it has verified its log, so a move may remove others
     bool disqualifies; // replicas outside the new ISR lack acknowledged records, and must not be eligible
 };

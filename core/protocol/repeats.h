@@ -4,7 +4,7 @@
 #define KRAFT_PROTOCOL_REPEATS_H
 
 // A ListOffsets request of up to this many entries may repeat a partition, if each of them has
-// KP_TAG_SEARCH_FROM_OFFSET. The answers keep their order. Kafka, and Kraft before 0.6.0, say
+// KP_TAG_SEARCH_FROM_OFFSET. The answers keep their order. Kafka's brokers say
 // INVALID_REQUEST.
 #define KP_REPEATED_SEARCHES_MAX 1000
 

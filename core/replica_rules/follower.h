@@ -74,7 +74,7 @@ struct follower_response {
     struct kp_reach reach;        // of the leader's compaction
     int64_t segment_age_ms;       // of the leader's segment; 0 young
     log_offset epoch_limit;       // the leader epochs of batches below it may fall; 0 none
-    bool stock_leader;            // it is Apache Kafka, or Kraft before 0.2
+    bool stock_leader;            // it is Apache Kafka
 };
 
 // The state of the leader's log from which all records of a follower's log were copied.

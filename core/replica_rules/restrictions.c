@@ -25,8 +25,8 @@ const struct restriction restrictions[RESTRICTION_COUNT] = {
         {"its log was restored from a copy, and it waits for the controller to accept that", ALL_BUT_LOAD,
          RETRY, OUTAGE},
     [RESTRICTION_LOW_EPOCH] =
-        {"its log has higher leader epochs than the metadata, which needs a controller of Kraft 0.4 or later",
-         APPEND, RETRY, OUTAGE},
+        {"its log has higher leader epochs than the metadata, which needs a controller of Kraft", APPEND,
+         RETRY, OUTAGE},
     // A consumer that checked its position in the new epoch before the cut would never learn of the cut.
     [RESTRICTION_CUTTING] = {"its mirror must first truncate the log, but is paused or retrying", READ, RETRY,
                              OUTAGE},

@@ -17,7 +17,7 @@ static void review(struct node_job *job)
     struct server *s = LIST_ENTRY(job, struct server, stop_job);
     const struct image *image = broker_image(&s->broker);
     bool is_active = image && image_broker_active(image_broker(image, s->config->id));
-    s->stop_review->may_disqualify = is_active && release_cluster_can(image, CAPABILITY_HAND_OVER, NULL);
+    s->stop_review->may_disqualify = is_active && !cluster_runs_kafka(image);
     image_unref(image);
     if (is_active)
         replica_manager_each(s->broker.replicas, step, s->stop_review);

@@ -40,8 +40,6 @@ static void set_number(struct share_settings *s, size_t i, int32_t n)
 
 bool share_groups_enabled(const struct image *image, struct errmsg *why)
 {
-    if (!release_cluster_can(image, CAPABILITY_SHARE_GROUPS, why))
-        return false;
     if (image_feature_level(image, SLICE_LIT(FEATURE_SHARE_VERSION)) >= SHARE_VERSION_GROUPS)
         return true;
     if (why)

@@ -276,12 +276,11 @@ static int16_t write_state(struct shard *s, struct shard_call *call, const struc
     return KE_NONE;
 }
 
-// After a discard, a summary has the drill's start in two cases, which both come from release 0.6.0. That
-// release has kept a copied start only in the mirror's own rows, and the group must not go back to the
-// beginning for lack of one. And its mirror stores a lower start only if the summary is above that start.
-static bool is_left_to_mirror(const struct shard *s, const struct share_entry *e)
+// Release 0.6.0 has stored a copied start only in the mirror's own rows. The group must not go back to the
+// beginning for lack of one, so after a discard its summary has the drill's start.
+static bool is_left_to_mirror(const struct share_entry *e)
 {
-    return e->copied_start < 0 || !release_cluster_can(s->image, CAPABILITY_SHARE_POSITIONS, NULL);
+    return e->copied_start < 0;
 }
 
 static struct share_state limited_state(const struct shard *s, const struct share_key *key,
@@ -291,7 +290,7 @@ static struct share_state limited_state(const struct shard *s, const struct shar
     struct mirrored_partition p = mirrored_partition_in(s->image, key->topic_id, key->partition);
     bool is_discarded = is_of_discarded_drill(&p, &state);
     struct history_entry fork = fork_of(s, key, e);
-    if (may_be_beyond_fork(fork, &state) && fork.offset >= 0 && !(is_discarded && is_left_to_mirror(s, e))) {
+    if (may_be_beyond_fork(fork, &state) && fork.offset >= 0 && !(is_discarded && is_left_to_mirror(e))) {
         state.start = start_within(fork, &state);
         state.complete = 0;
     }

@@ -88,9 +88,9 @@ static void encode(const struct txn_run *run, uint8_t out[RUN_BYTES])
     out[COMMIT_AT] = run->commit;
 }
 
-// A leader or a coordinator of an earlier release does not tell where its markers are. A run that grew across
-// such a marker would give an aborted transaction the outcome of its neighbours. So all runs are dropped
-// after a gap, and a record without the tag stands for one.
+// A leader or a coordinator of Kafka does not tell, and releases before 0.7.0 have not stored, where its
+// markers are. A run that grew across such a marker would give an aborted transaction the outcome of its
+// neighbours. So all runs are dropped after a gap, and a record without the tag stands for one.
 void txn_outcomes_store(struct txn_outcomes *o, struct kp_unknown_tags *tags, struct arena *arena)
 {
     if (o->has_gap) {

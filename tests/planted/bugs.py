@@ -198,7 +198,7 @@ BUGS = [
     Bug('follower-keeps-its-own-epoch', 'core/replica_rules/truncation.c', 'own_end = epoch_end < 0 ? at->log_start : epoch_end;', ';', REPLICAS),
     Bug('acks-all-answered-at-once', 'core/server/partition/partition.c', 'p->state.high_watermark > ack->last_offset', 'true', SIM),
     Bug('isr-never-expands', 'core/server/partition/partition_isr.c', 'partition_state_may_expand(s, args->replica)', 'false', SIM),
-    Bug('election-without-hand-over', 'core/controller/partition_change.c', 'release_cluster_can(b->c->image, CAPABILITY_HAND_OVER, NULL)', 'false', PLANNED),
+    Bug('election-without-hand-over', 'core/controller/partition_change.c', 'return !cluster_runs_kafka(b->c->image);', 'return false;', PLANNED),
     Bug('stop-without-hand-over', 'core/replica_rules/hand_over.c', 'if (!any_is_behind)', 'if (true)', PLANNED),
     Bug('hand-over-answers-early', 'core/server/partition/partition_isr.c', 'if (hand_over_holds_acks(s, now)) {', 'if (false) {',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/hand-over-under-a-distant-controller.plan'),

@@ -53,7 +53,6 @@ class Key:
     importance: str
     flags: list[str]
     synonyms: list[str]
-    since: str | None
     description: list[str] = field(default_factory=list)  # its lines
 
 
@@ -65,7 +64,7 @@ def check_word(where: str, what: str, word: str, known: tuple[str, ...]) -> None
 def parse_row(where: str, kind: str, line: str) -> Key:
     row = ROW.fullmatch(line)
     if not row or not re.fullmatch(NAME, row['name']):
-        raise TableError(where, 'expected NAME TYPE [= DEFAULT] [VALID] IMPORTANCE [FLAG...] [since VERSION] [synonyms KEY...], '
+        raise TableError(where, 'expected NAME TYPE [= DEFAULT] [VALID] IMPORTANCE [FLAG...] [synonyms KEY...], '
                                 'or an indented description')
     check_word(where, 'type', row['type'], TYPES)
     words = row['words'].split()
@@ -75,19 +74,13 @@ def parse_row(where: str, kind: str, line: str) -> Key:
         words, synonyms = words[:at], words[at + 1:]
         if not 1 <= len(synonyms) <= SYNONYMS_MAX:
             raise TableError(where, f'expected 1 to {SYNONYMS_MAX} keys after "synonyms"')
-    since = None
-    if 'since' in words:
-        at = words.index('since')
-        words, since = words[:at], ' '.join(words[at + 1:])
-        if not re.fullmatch(r'\d+\.\d+\.\d+', since):
-            raise TableError(where, 'expected one version such as 0.5.0 after "since", which follows the flags')
     if not words:
         raise TableError(where, f'the importance is missing; expected one of: {", ".join(IMPORTANCES)}')
     importance, *flags = words
     check_word(where, 'importance', importance, IMPORTANCES)
     for flag in flags:
         check_word(where, 'flag', flag, FLAGS)
-    return Key(where, kind, row['name'], row['type'], row['default'], row['valid'], importance, flags, synonyms, since)
+    return Key(where, kind, row['name'], row['type'], row['default'], row['valid'], importance, flags, synonyms)
 
 
 def check_key(key: Key) -> None:
@@ -112,8 +105,6 @@ def check_key(key: Key) -> None:
         raise TableError(key.where, f'a key is either {roles[0]} or {roles[1]}')
     if key.synonyms and key.kind not in ('topic', 'group'):
         raise TableError(key.where, 'only topic and group keys have synonyms')
-    if key.kind == 'topic' and 'ours' in key.flags and not key.since:
-        raise TableError(key.where, f'older nodes ignore {key.name}; add "since VERSION" with the first version that obeys it')
     if key.description and not key.description[-1].endswith('.'):
         raise TableError(key.where, f'the description of {key.name} must end with a period')
 
@@ -197,7 +188,6 @@ def c_key(key: Key) -> str:
 def c_source(tables: dict[str, list[Key]]) -> str:
     lines = ['// SPDX-License-Identifier: Apache-2.0',
              '// The tables of config keys. Generated from core/config/keys by tools/generate/config_keys.py; do not edit.',
-             '#include "core/config/key_since.h"',
              '#include "core/config/table.h"',
              '']
     for name, keys in tables.items():
@@ -207,9 +197,6 @@ def c_source(tables: dict[str, list[Key]]) -> str:
     lines.append('const struct config_table *const config__tables[] = {')
     lines += [f'    &config__{name},' for name in tables]
     lines += ['};', f'const size_t config__table_count = {len(tables)};', '']
-    lines.append('const struct config_since config_since_table[] = {')
-    lines += [f'    {{&{name}_keys[{i}], "{key.since}"}},' for name, keys in tables.items() for i, key in enumerate(keys) if key.since]
-    lines += ['    {NULL, NULL},', '};', '']
     return '\n'.join(lines)
 
 

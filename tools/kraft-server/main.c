@@ -43,6 +43,7 @@
 #include "tools/kraft-server/systemd.h"
 #include "tools/kraft-server/tiering.h"
 #include "tools/kraft-server/unformatted.h"
+#include "tools/kraft-server/unsupported_peers.h"
 
 #define FLUSH_MS 1000                               // what is queued for clients gets this long at the end
 #define OPEN_FILES_MAX 8192                         // descriptors that connections always leave to the logs
@@ -62,25 +63,26 @@
 #define LOOPBACK_CHECKS 60 // of those looks also check the listeners
 
 struct program {
-    struct options options;        // command line
-    struct log_lines log;          // where lines go
-    struct loggers loggers;        // filters them
-    struct server_config *config;  // configuration
-    struct meta_dirs *dirs;        // what the directories say
-    struct tls_provider *tls;      // certificates; NULL without TLS
-    struct object_store *store;    // of tiered storage; may be NULL
-    struct node *node;             // the world
-    struct server *server;         // the assembly
-    struct http http;              // metrics, probes and console
-    struct next_start next_start;  // whether it would fail
-    struct node_task reopen;       // of SIGHUP
-    struct node_task recovered;    // starts the two timers
-    struct node_timer quorum_wait; // of QUORUM_WAIT_MS
-    struct node_timer peer_names;  // of PEER_NAMES_MS
-    unsigned loopback_checks;      // so far
-    atomic_bool announced;         // systemd waits for no READY any more
-    atomic_bool stopped;           // the server has stopped its work
-    bool restart;                  // it asked to be started again
+    struct options options;                // command line
+    struct log_lines log;                  // where lines go
+    struct loggers loggers;                // filters them
+    struct server_config *config;          // configuration
+    struct meta_dirs *dirs;                // what the directories say
+    struct tls_provider *tls;              // certificates; NULL without TLS
+    struct object_store *store;            // of tiered storage; may be NULL
+    struct node *node;                     // the world
+    struct server *server;                 // the assembly
+    struct http http;                      // metrics, probes and console
+    struct next_start next_start;          // whether it would fail
+    struct unsupported_peers *unsupported; // to ask again; may be NULL
+    struct node_task reopen;               // of SIGHUP
+    struct node_task recovered;            // starts the two timers
+    struct node_timer quorum_wait;         // of QUORUM_WAIT_MS
+    struct node_timer peer_names;          // of PEER_NAMES_MS
+    unsigned loopback_checks;              // so far
+    atomic_bool announced;                 // systemd waits for no READY any more
+    atomic_bool stopped;                   // the server has stopped its work
+    bool restart;                          // it asked to be started again
 };
 
 static struct program program; // one a process
@@ -179,6 +181,7 @@ static void on_running(void *data)
     atomic_store(&p->announced, true);
     systemd_notify("READY=1\nSTATUS=Serving");
     dev_announce(&p->options);
+    unsupported_peers_ask_again(p->unsupported, p->node);
 }
 
 static void quorum_wait_cb(struct node_timer *t)
@@ -376,6 +379,8 @@ static int run(struct program *p)
     while (node_run_until_signal(p->node) == 0 && !atomic_exchange(&p->stopped, false))
         continue; // a restart was asked for meanwhile
     http_stop(&p->http);
+    unsupported_peers_free(p->unsupported);
+    p->unsupported = NULL;
     node_shutdown(p->node, FLUSH_MS);
     p->node = NULL;
     server_free(p->server);
@@ -432,7 +437,8 @@ static int serve(void)
         return ready ? EXIT_OK : fail(EXIT_FAILED, &msg);
     }
     systemd_check_directories(p->config);
-    if (permissions_check(p->config, &p->loggers.sink, &msg) != 0 || check_dirs(p, &msg) != 0)
+    if (unsupported_peers_check(p->config, &p->unsupported, &msg) != 0 ||
+        permissions_check(p->config, &p->loggers.sink, &msg) != 0 || check_dirs(p, &msg) != 0)
         return fail(EXIT_FAILED, &msg);
     listener_names_await(p->config, &p->loggers.sink);
     int status = run(p);

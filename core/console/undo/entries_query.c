@@ -42,7 +42,7 @@ static int16_t store(const struct question *asked, const void *response)
     }
 }
 
-// A controller of an earlier release has no stored events.
+// A controller of Kafka has no stored events.
 static void answered_cb(struct broker_request *call, const struct broker_response *answer)
 {
     const struct question *asked = LIST_ENTRY(call, struct question, call);

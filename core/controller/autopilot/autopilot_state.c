@@ -34,8 +34,7 @@ bool autopilot_paused(const struct image *img)
 
 bool autopilot_engaged(const struct image *img)
 {
-    return autopilot_mode(img) != AUTOPILOT_ADVISE && !autopilot_paused(img) &&
-           release_cluster_can(img, CAPABILITY_AUTOPILOT, NULL);
+    return autopilot_mode(img) != AUTOPILOT_ADVISE && !autopilot_paused(img) && !cluster_runs_kafka(img);
 }
 
 bool autopilot_keeps_notes(const struct image *img)
@@ -43,14 +42,13 @@ bool autopilot_keeps_notes(const struct image *img)
     return autopilot_mode(img) != AUTOPILOT_ADVISE || autopilot_number(img, "since") >= 0;
 }
 
-// An older node would lose unclean epochs. Operators pause the cleanup while they doubt the metadata.
+// Apache Kafka would lose unclean epochs. Operators pause the cleanup while they doubt the metadata.
 bool autopilot_knows_elections(const struct image *img)
 {
     bool paused = false;
     struct slice value =
         image_config_value(img, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), SLICE_LIT(CLEANUP_PAUSED_KEY));
-    return !(value.len > 0 && config_read_bool(value, &paused) && paused) &&
-           release_cluster_can(img, CAPABILITY_AUTOPILOT, NULL);
+    return !(value.len > 0 && config_read_bool(value, &paused) && paused) && !cluster_runs_kafka(img);
 }
 
 bool autopilot_pinned(const struct image *img, struct uuid topic)

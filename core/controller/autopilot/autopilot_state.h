@@ -2,7 +2,7 @@
 // What the autopilot keeps in the metadata log, in these private sections:
 //
 //   autopilot            mode: absent means advise
-//                        since: for controllers of 0.3.0, the time since which no unclean epoch is lost
+//                        since: the time since which no unclean epoch is lost
 //                        yielded: the offset at which it last withdrew moves for an operator's plan
 //   autopilot.absent     see struct broker_watch
 //   autopilot.pinned     the pinned topics

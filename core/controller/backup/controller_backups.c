@@ -96,8 +96,7 @@ static struct refusal decide(struct controller *c, const request *in, response *
         return sum_forks(c, t, out);
     if (found.phase == BACKUP_RESTORE_FILLING && in->lacks_records && !out->lacks_records)
         backup_restore_write_lack(records, topic_id(t));
-    if (found.phase == BACKUP_RESTORE_FILLING && finishes && in->needs_no_fork &&
-        release_cluster_can(c->image, CAPABILITY_FORKLESS_RESTORES, NULL)) {
+    if (found.phase == BACKUP_RESTORE_FILLING && finishes && in->needs_no_fork) {
         backup_restore_write_end(records, c->image, topic_id(t), found.series);
         out->phase = BACKUP_RESTORE_FINISHED;
         return NO_REFUSAL;
@@ -115,7 +114,7 @@ void controller_restore_backup(struct controller *c, const request *in, response
     uint32_t first = records->count;
     if (in->validate_only)
         c->mutations = (struct mutation_budget){0};
-    struct refusal no = controller__require(c, CAPABILITY_BACKUP_RESTORES, KE_UNSUPPORTED_VERSION);
+    struct refusal no = controller__require_kraft(c, "restore a backup", KE_UNSUPPORTED_VERSION);
     if (no.code == KE_NONE)
         no = decide(c, in, out, records);
     if (no.code != KE_NONE || in->validate_only)

@@ -47,7 +47,7 @@ static struct refusal check(struct controller *c, const struct kp_alter_demotion
         return controller__refuse(
             c, KE_BROKER_ID_NOT_REGISTERED,
             "Broker %d is not registered; 'kraft-admin brokers list' shows the brokers.", in->broker_id);
-    if (in->demoted && !release_cluster_can(c->image, CAPABILITY_DEMOTION, &why))
+    if (in->demoted && cluster_require_kraft(c->image, "demote a broker", &why) != 0)
         return controller__refuse(c, KE_UNSUPPORTED_VERSION, "%s", why.text);
     return NO_REFUSAL;
 }

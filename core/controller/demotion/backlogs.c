@@ -117,7 +117,7 @@ static bool is_mute_leader(const struct controller *c, const struct image_broker
 {
     const struct broker_latency *latency = latency_seen(c->sessions, b);
     return leads_any(c, b->id) &&
-           (!latency_is_fresh(latency, c->now) || latency->report.lag_limit_ms == 0 ||
+           (!latency_is_fresh(latency, c->now) ||
             latency->report.backlogs_count == LATENCY_REPLICAS_MAX); // it has dropped rows
 }
 

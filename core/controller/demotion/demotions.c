@@ -91,15 +91,16 @@ static void note_lapse(struct broker_latency *latency, int32_t weight, mono_us n
 static bool is_valid(const struct kp_pace_report *report)
 {
     bool valid = report->replicas_count >= 0 && report->replicas_count <= LATENCY_REPLICAS_MAX &&
-                 report->disk_ms >= 0 && report->processor_ms >= 0 && report->stopped_percent <= 100 &&
-                 report->backlogs_count >= 0 && report->backlogs_count <= LATENCY_REPLICAS_MAX;
+                 report->disk_ms >= 0 && report->processor_ms >= 0 && report->stopped_percent >= -1 &&
+                 report->stopped_percent <= 100 && report->backlogs_count >= 0 &&
+                 report->backlogs_count <= LATENCY_REPLICAS_MAX;
     for (int32_t i = 0; valid && i < report->replicas_count; i++) {
         const struct kp_pace_report_replica *r = &report->replicas[i];
         const int32_t values[] = {r->partitions, r->slow,         r->quick,
                                   r->wait_ms,    r->slow_wait_ms, r->distance_ms};
         for (size_t k = 0; k < sizeof values / sizeof *values; k++)
             valid &= values[k] >= 0 && values[k] <= ROW_VALUE_MAX;
-        valid &= r->held_percent <= 100;
+        valid &= r->held_percent >= -1 && r->held_percent <= 100;
     }
     for (int32_t i = 0; valid && i < report->backlogs_count; i++) {
         const struct kp_pace_report_backlog *r = &report->backlogs[i];

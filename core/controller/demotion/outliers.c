@@ -80,12 +80,6 @@ static const row *rows_end(const struct subject *s)
     return s->of->latency->rows + s->of->latency->report.replicas_count;
 }
 
-// A broker before release 0.7.0 tells no share, so its slow seconds count in full, as they did there.
-static int32_t share_told(int32_t percent)
-{
-    return percent >= 0 ? percent : 100;
-}
-
 static struct tally with_row(struct tally t, const row *r, int32_t times)
 {
     t.partitions += (int64_t)times * r->partitions;
@@ -93,7 +87,7 @@ static struct tally with_row(struct tally t, const row *r, int32_t times)
     t.quick += (int64_t)times * r->quick;
     t.slow_ms += (int64_t)times * r->slow * r->slow_wait_ms;
     t.wait_ms += (int64_t)times * r->partitions * r->wait_ms;
-    t.held += (int64_t)times * (r->partitions - r->quick) * share_told(r->held_percent);
+    t.held += (int64_t)times * (r->partitions - r->quick) * r->held_percent;
     t.leaders += times;
     t.accusers += times * (r->slow > 0);
     return t;
@@ -197,7 +191,7 @@ static struct latency_finding slow_by(const struct inquiry *q, const struct subj
             .resource = SLOW_PROCESSOR, .took_ms = r->processor_ms, .usual_ms = q->processor_ms};
     else if (has_slow_disk(q, s))
         cause = (struct slowness){SLOW_DISK, r->slow_dir, r->disk_ms, q->disk_ms};
-    int32_t stopped = has_slow_processor(q, s) ? share_told(r->stopped_percent) : 0;
+    int32_t stopped = has_slow_processor(q, s) ? r->stopped_percent : 0;
     return (struct latency_finding){.sign = SIGN_SLOW, .cause = cause, .held_percent = stopped};
 }
 

@@ -110,7 +110,7 @@ void controller__elect_adopted(const struct partition_change *b, broker_id leade
         hold(c, &own, records);
     for (int32_t i = 0; i < b->replicas_count; i++) {
         const struct image_broker *broker = image_broker(c->image, b->replicas[i]);
-        if (b->replicas[i] == leader || (broker && !release_broker_can(broker, CAPABILITY_RESTORES)))
+        if (b->replicas[i] == leader || (broker && broker_runs_kafka(broker)))
             continue;
         struct restore other;
         if (!restore_find_diverged(c->image, own.topic_id, b->index, b->replicas[i], &other)) {

@@ -88,7 +88,7 @@ static struct refusal check(struct controller *c, const struct kp_give_up_ranges
         return controller__refuse(
             c, KE_POLICY_VIOLATION,
             "%d ranges still wait for a replica. Start it, or move it to another broker.", stored);
-    return controller__require(c, CAPABILITY_GIVE_UP, KE_UNSUPPORTED_VERSION);
+    return controller__require_kraft(c, "give up damaged records", KE_UNSUPPORTED_VERSION);
 }
 
 static struct slice format(struct arena *arena, const asked_range *r, leader_epoch epoch)

@@ -34,7 +34,7 @@ int16_t copies__replication_factor(const struct controller *c, int16_t setting, 
 void copies__count_skip(struct controller *c, const struct kp_commit_mirror_request_report *report,
                         struct record_list *records)
 {
-    if (report->skipped_end <= 0 || !release_cluster_can(c->image, CAPABILITY_COPIED_STATE, NULL))
+    if (report->skipped_end <= 0)
         return;
     struct copied_skips known = copied_skips_of(c->image, report->topic_id, report->partition_index);
     struct copied_skips all = copied_skips_with(known, report->skipped_from, report->skipped_end);
@@ -67,8 +67,8 @@ static bool is_valid(const struct kp_commit_copied_request *in)
 void controller_commit_copied(struct controller *c, const struct kp_commit_copied_request *in,
                               struct kp_commit_copied_response *out, struct record_list *records)
 {
-    struct refusal no = is_valid(in) ? controller__require(c, CAPABILITY_COPIED_STATE, KE_UNSUPPORTED_VERSION)
-                                     : controller__refuse(c, KE_INVALID_REQUEST, "The rows are not valid.");
+    struct refusal no =
+        is_valid(in) ? NO_REFUSAL : controller__refuse(c, KE_INVALID_REQUEST, "The rows are not valid.");
     for (int32_t i = 0; no.code == KE_NONE && i < in->rows_count; i++) {
         struct copied_row row = row_in(&in->rows[i]);
         if (row.kind != COPIED_TOPIC || image_topic_named(c->image, row.name))
@@ -111,8 +111,7 @@ void copies__store_change(struct controller *c, const struct kp_unknown_tags *ta
     struct copied_change change;
     struct mirror m;
     if (!kp_tag_get_copied_change(tags, &change) || change.version == 0 ||
-        !mirror_find(c->image, change.mirror, &m) ||
-        !release_cluster_can(c->image, CAPABILITY_COPIED_STATE, NULL))
+        !mirror_find(c->image, change.mirror, &m))
         return;
     struct copied_row row = row_of(&change);
     copied_write(records, c->image, m.source_cluster, &row);
@@ -158,7 +157,7 @@ static struct refusal recopy(struct controller *c, const struct kp_recopy_mirror
     if (in->partitions_count == 0 || in->partitions_count > RECOPIES_MAX)
         return controller__refuse(c, KE_INVALID_REQUEST, "Name 1 to %d partitions.", RECOPIES_MAX);
     bool *seen = arena_zalloc(c->arena, (size_t)topic_partition_count(t) + 1);
-    struct refusal no = controller__require(c, CAPABILITY_COPIED_STATE, KE_UNSUPPORTED_VERSION);
+    struct refusal no = NO_REFUSAL;
     for (int32_t i = 0; no.code == KE_NONE && i < in->partitions_count; i++) {
         partition_id index = in->partitions[i];
         if (index < 0 || index >= topic_partition_count(t))

@@ -113,11 +113,6 @@ struct refusal mirrors__read_switch(struct controller *c, const request *in, str
         return controller__refuse(c, KE_INVALID_REQUEST,
                                   "A switch needs an id, and a deadline within a week that leaves time for "
                                   "the silence.");
-    struct refusal no = controller__require(c, CAPABILITY_MIRROR_SWITCHES, KE_UNSUPPORTED_VERSION);
-    if (no.code != KE_NONE && in->action >= MIRROR_PROMOTE_TOPICS)
-        return no;
-    if (no.code != KE_NONE)
-        s->id = -1;
     return read_topics(c, in, s);
 }
 

@@ -110,20 +110,13 @@ static enum promotion promotion_of(enum switch_kind kind)
     return kind == SWITCH_FORCE ? PROMOTION_FORCED : PROMOTION_PLANNED;
 }
 
-// A leader of 0.3.0 would abort the transactions of a partition that has waited, so there it gets no fork.
 static void promote_partition(struct controller *c, const struct mirror_switch *s, const struct walk *w,
                               partition_id index, struct record_list *records)
 {
     struct mirrored_partition p = mirrored_partition_of(c->image, w->id, &w->origin, index);
     if (p.mode == MIRROR_MODE_PROMOTED || p.mode == MIRROR_MODE_NONE)
         return;
-    if (p.mode == MIRROR_MODE_WAITING && s->id < 0) {
-        p.mode = MIRROR_MODE_NONE;
-        p.fork_kind = FORK_OF_ORIGINAL;
-    } else {
-        mirrored_partition_promote(&p, mirrors__next_epoch(c, w->topic, index, records),
-                                   s->kind == SWITCH_DRILL);
-    }
+    mirrored_partition_promote(&p, mirrors__next_epoch(c, w->topic, index, records), s->kind == SWITCH_DRILL);
     mirrored_partition_write(records, c->image, w->id, &w->origin, index, &p);
 }
 

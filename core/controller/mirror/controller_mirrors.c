@@ -28,11 +28,6 @@ static struct refusal write_settings(struct controller *c, const request *in, st
             return controller__refuse(c, KE_INVALID_CONFIG, "%s", why.text);
         if (in->action != MIRROR_CREATE && slice_equal_str(key, MIRROR_FAILBACK))
             return controller__refuse(c, KE_INVALID_CONFIG, "Only a new mirror can be a failback.");
-        struct refusal no = mirror_foreign_key(key).len > 0
-                                ? controller__require(c, CAPABILITY_MIRROR_SWITCHES, KE_UNSUPPORTED_VERSION)
-                                : NO_REFUSAL;
-        if (no.code != KE_NONE)
-            return no;
         if (mirror_config_key(key).len > 0 && !slice_is_null(value))
             configs[count++] = (struct image_config_entry){mirror_config_key(key), value};
         mirror_write_setting(records, in->name, key, value);
@@ -85,7 +80,7 @@ static struct refusal create(struct controller *c, const request *in, struct rec
     mirror_switch_write_removal(records, c->image, in->name);
     mirror_write(records,
                  &(struct mirror){.name = in->name, .version = c->next_offset, .id = c->next_offset});
-    no = controller__require(c, CAPABILITY_MIRRORING, KE_UNSUPPORTED_VERSION);
+    no = controller__require_kraft(c, "mirror topics", KE_UNSUPPORTED_VERSION);
     return no.code != KE_NONE ? no : write_settings(c, in, records);
 }
 
@@ -290,31 +285,13 @@ void controller_alter_mirror(struct controller *c, const struct kp_alter_mirror_
 
 // ---- for other decisions
 
-static bool has_switch_or_drill(struct controller *c)
-{
-    for (int32_t i = 0; i < mirror_count(c->image); i++) {
-        struct mirror m = mirror_at(c->image, i);
-        struct mirror_switch s = mirror_switch_of(c->image, &m);
-        if (s.id >= 0 && check_at_rest(c, &m).code != KE_NONE)
-            return true;
-    }
-    return false;
-}
-
-// An older leader would accept writes to a copy, ignore the fork of a promoted one, or compact during a
-// drill.
+// A leader of Apache Kafka would accept writes to a copy, and ignore the fork of a promoted one.
 struct refusal mirrors__check_broker(struct controller *c, broker_id id, int16_t release_level)
 {
-    if (!release_can(release_level, CAPABILITY_MIRROR_SWITCHES) && has_switch_or_drill(c))
-        return controller__refuse(c, KE_UNSUPPORTED_VERSION,
-                                  "Broker %d cannot join during a mirror's switch or drill: run Kraft 0.4 or "
-                                  "later on it, or end that first.",
-                                  id);
-    if (release_can(release_level, CAPABILITY_MIRRORING) || !mirror_in_use(c->image))
+    if (release_level != RELEASE_STOCK || !mirror_in_use(c->image))
         return NO_REFUSAL;
-    return controller__refuse(
-        c, KE_UNSUPPORTED_VERSION,
-        "Broker %d cannot serve mirrored topics: run Kraft 0.3 or later on it, or delete "
-        "the mirrors and their topics first.",
-        id);
+    return controller__refuse(c, KE_UNSUPPORTED_VERSION,
+                              "Broker %d cannot serve mirrored topics: run Kraft on it, or delete "
+                              "the mirrors and their topics first.",
+                              id);
 }

@@ -43,7 +43,7 @@ static struct kp_describe_replicas_response_broker describe_broker(struct contro
         .demotion = broker_is_demoted(c->image, b->id)
                         ? slice_str(demotion_state_name(demotion_of(c->image, b->id).state))
                         : SLICE_NULL,
-        .steady_min_isr = release_broker_can(b, CAPABILITY_STEADY_MIN_ISR),
+        .steady_min_isr = !broker_runs_kafka(b),
         .heartbeat_age_ms = (int64_t)(c->now - session->heard) / 1000,
         .fence_reason = fence != FENCE_NONE ? slice_str(fence_reason_name(fence)) : SLICE_NULL,
         .removal_reason =

@@ -250,9 +250,7 @@ static struct refusal start(struct plan_change *change, const request *in)
     struct proposal proposal = {
         .drained = BROKER_LIST(in, brokers), .partial = in->partial, .arena = change->c->arena};
     hmap_init_for_peers(&proposal.by_partition, HMAP_SLICE);
-    struct refusal no = controller__require(change->c, CAPABILITY_REASSIGNMENT, KE_POLICY_VIOLATION);
-    if (no.code == KE_NONE)
-        no = read_proposal(change->c, in, &proposal);
+    struct refusal no = read_proposal(change->c, in, &proposal);
     if (no.code == KE_NONE)
         no = adopt(change, in, &proposal);
     if (no.code == KE_NONE && (in->moves_count > 0 || !autopilot_sole_goal(change->c->image)))

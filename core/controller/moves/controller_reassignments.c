@@ -30,9 +30,7 @@ static bool seen_before(struct controller *c, struct hmap *seen, const struct im
 static struct refusal check_target(struct controller *c, const struct image_partition *p,
                                    struct broker_list target, bool allow_factor_change)
 {
-    struct refusal no = controller__require(c, CAPABILITY_REASSIGNMENT, KE_INVALID_REPLICA_ASSIGNMENT);
-    if (no.code == KE_NONE)
-        no = controller__check_replicas(c, target.ids, target.count);
+    struct refusal no = controller__check_replicas(c, target.ids, target.count);
     if (no.code == KE_NONE)
         no = drain__check_target(c, PARTITION_LIST(p, replicas), target);
     if (no.code != KE_NONE)

@@ -65,8 +65,6 @@ static struct config_setting broker_setting(struct config_edit *e, enum private_
 void intent_note_created(struct controller *c, struct uuid topic, partition_id first, int32_t count,
                          struct record_list *records)
 {
-    if (!release_cluster_can(c->image, CAPABILITY_REASSIGNMENT, NULL))
-        return;
     struct config_edit edit;
     config_edit_init(&edit, c->image, records);
     while (count > 0) {

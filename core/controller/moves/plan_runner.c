@@ -269,8 +269,6 @@ static const char *replica_obstacle(struct controller *c, const struct plan_move
         return NULL;
     if (!image_broker_active(b))
         return "is down";
-    if (!release_broker_can(b, CAPABILITY_REASSIGNMENT))
-        return "runs a release that cannot replicate";
     if (plan_move_renews(m))
         return NULL;
     if (m->goal && !partition_has_replica(p, id) && intent_shedding(c->image, id).emptied)

@@ -167,13 +167,13 @@ static bool follow_healing(struct step *s, struct plan_move *m, const struct ima
     return true;
 }
 
-// An older broker would never start the new log, and its replica would no longer count as lost.
+// A broker of Kafka would never start the new log, and its replica would no longer count as lost.
 static bool needs_renewal(const struct controller *c, const struct plan_move *m,
                           const struct image_partition *p)
 {
     const struct image_broker *b = image_broker(c->image, m->renewed);
-    return !partition_reassigning(p) && !partition_in_isr(p, m->renewed) &&
-           release_broker_can(b, CAPABILITY_AUTOPILOT_NOTES) && image_broker_dir_online(b, m->dir) &&
+    return !partition_reassigning(p) && !partition_in_isr(p, m->renewed) && !broker_runs_kafka(b) &&
+           image_broker_dir_online(b, m->dir) &&
            !image_broker_dir_online(b, partition_directory_of(p, m->renewed));
 }
 

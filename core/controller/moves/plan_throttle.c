@@ -213,7 +213,7 @@ static void set_rates(struct config_edit *e, struct broker_list brokers, const c
 
 static bool needs_configs(const struct image *img)
 {
-    return !release_cluster_can(img, CAPABILITY_PLAN_THROTTLE, NULL);
+    return cluster_runs_kafka(img);
 }
 
 static void list_move(struct config_edit *e, const struct plan *plan, const struct plan_move *m,

@@ -23,7 +23,7 @@ int64_t throttle_rate_of_plan(const struct plan *plan); // bytes per second and 
 
 // These three change Kafka's configs. They do nothing if the plan has no rate for the move.
 void throttle_add_move(struct config_edit *e, const struct plan *plan, const struct plan_move *m);
-// Lists a running move again, after a tool has removed its entries or an older broker has registered.
+// Lists a running move again, after a tool has removed its entries or a broker of Kafka has registered.
 void throttle_keep_move(struct config_edit *e, const struct plan *plan, const struct plan_move *m);
 void throttle_remove_move(struct config_edit *e, const struct plan *plan, const struct plan_move *m);
 // Restores the brokers' rates, except those that an operator has changed since. Call it before any

@@ -48,7 +48,7 @@ static struct broker_list sorted(struct broker_list list)
 
 static bool verifies_logs(const struct controller *c)
 {
-    return release_cluster_can(c->image, CAPABILITY_SHRINK_CHECK, NULL);
+    return !cluster_runs_kafka(c->image);
 }
 
 // The abandoned replicas that go at once in a cluster that cannot verify the others. One that the partition

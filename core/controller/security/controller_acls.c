@@ -168,7 +168,7 @@ static struct refusal create_acl(struct controller *c, const struct kp_create_ac
 void controller_create_acls(struct controller *c, const struct kp_create_acls_request *in,
                             struct kp_create_acls_response *out, struct record_list *records)
 {
-    struct refusal all = controller__require(c, CAPABILITY_SECURITY, KE_UNSUPPORTED_VERSION);
+    struct refusal all = NO_REFUSAL;
     if (in->creations_count > CONTROLLER_RECORDS_MAX)
         all = controller__refuse(c, KE_POLICY_VIOLATION, "Create at most %d ACLs per request.",
                                  CONTROLLER_RECORDS_MAX);

@@ -71,7 +71,7 @@ static struct refusal check_op(struct controller *c, const alteration *in, int32
     const char *rule = value_rule(kind, in->ops[index].value);
     if (rule)
         return controller__refuse(c, KE_INVALID_REQUEST, SLICE_FMT " must be %s.", SHOWN(key), rule);
-    return controller__require(c, CAPABILITY_SECURITY, KE_UNSUPPORTED_VERSION);
+    return NO_REFUSAL;
 }
 
 static struct refusal check(struct controller *c, const alteration *in, const struct record_list *records)

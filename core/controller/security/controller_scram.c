@@ -168,7 +168,7 @@ static struct refusal check_request(struct controller *c, int32_t count)
                                   CONTROLLER_RECORDS_MAX);
     if (image_metadata_version(c->image) < METADATA_VERSION_SCRAM)
         return controller__refuse(c, KE_UNSUPPORTED_VERSION, "SCRAM needs metadata.version 3.5-IV2 or later");
-    return controller__require(c, CAPABILITY_SECURITY, KE_UNSUPPORTED_VERSION);
+    return NO_REFUSAL;
 }
 
 static void set_result(user_result *result, struct refusal refusal)

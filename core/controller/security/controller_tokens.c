@@ -39,7 +39,7 @@ static struct refusal check_room(struct controller *c, struct slice requester)
         return controller__refuse(c, KE_POLICY_VIOLATION,
                                   "A cluster holds at most %d delegation tokens, and %d of one requester",
                                   TOKENS_MAX, TOKENS_PER_REQUESTER_MAX);
-    return controller__require(c, CAPABILITY_TOKENS, KE_UNSUPPORTED_VERSION);
+    return NO_REFUSAL;
 }
 
 static struct slice new_id(struct controller *c)

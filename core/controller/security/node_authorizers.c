@@ -12,8 +12,7 @@ enum node_authorizer node_authorizer_of(const struct image_feature_range *featur
         if (slice_equal_str(features[i].name, FEATURE_AUTHORIZER) && features[i].max >= AUTHORIZER_OFF &&
             features[i].max <= AUTHORIZER_DENIES)
             return (enum node_authorizer)features[i].max;
-    int16_t release = release_of(features, count);
-    return release >= RELEASE_0_8 && release != RELEASE_STOCK ? AUTHORIZER_UNSET : AUTHORIZER_UNKNOWN;
+    return release_is_current(release_of(features, count)) ? AUTHORIZER_UNSET : AUTHORIZER_UNKNOWN;
 }
 
 bool node_authorizer_was_on(const struct image *img, node_id id)

@@ -93,14 +93,14 @@ bool node_login_find(const struct image *img, node_id node, enum node_listener_k
 
 static bool reports_logins(const struct image_controller *voter)
 {
-    return release_can(release_of(voter->features, voter->features_count), CAPABILITY_LOGIN_REPORTS);
+    return release_of_controller(voter) != RELEASE_STOCK;
 }
 
 static bool is_in_use(const struct controller *c, const struct node_login *login)
 {
     const struct image_broker *broker = image_broker(c->image, login->node);
     if (broker)
-        return release_broker_can(broker, CAPABILITY_LOGIN_REPORTS);
+        return !broker_runs_kafka(broker);
     if (login->listener == TO_BROKERS || !controller_is_voter(c, login->node))
         return false;
     const struct image_controller *voter = image_controller(c->image, login->node);
@@ -124,13 +124,13 @@ static bool has_name(const struct image *img, node_id node, enum node_listener_k
     return node_login_find(img, node, listener, &login) && login.user.len > 0;
 }
 
-// A node of an older release reports no login, and may have changed the one that it reported before it went
+// A node of Apache Kafka reports no login, and may have changed the one that it reported before it went
 // back. A new cluster's first broker is still to come.
 static bool nodes_are_known(const struct image *img, const struct controller_voters *voters,
                             enum node_listener_kind listener)
 {
     for (const struct image_broker *b = NULL; (b = image_broker_next(img, b)) != NULL;)
-        if (!release_broker_can(b, CAPABILITY_LOGIN_REPORTS) || !has_name(img, b->id, listener))
+        if (broker_runs_kafka(b) || !has_name(img, b->id, listener))
             return false;
     for (const struct image_controller *v = NULL; voters && (v = image_controller_next(img, v)) != NULL;)
         if (!(reports_logins(v) && has_name(img, v->id, listener)) && voters->has(voters->data, v->id))

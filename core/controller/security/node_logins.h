@@ -41,7 +41,7 @@ enum login_guard login_guard_of(const struct request_context *ctx);
 bool node_login_find(const struct image *img, node_id node, enum node_listener_kind listener,
                      struct node_login *out);
 // Steps through the logins of registered brokers and of voters, running or not. `cursor` starts at 0. A node
-// that has gone back to an older release is left out, because it may have changed its login since.
+// that has gone back to Apache Kafka is left out, because it may have changed its login since.
 bool node_login_next(const struct controller *c, int32_t *cursor, struct node_login *out);
 // Whether the caller on a listener of that kind is a node. Without logins, nobody can be told from one.
 // `voters` is NULL if only brokers count.

@@ -113,7 +113,7 @@ void controller_restore_topic(struct controller *c, const struct kp_restore_topi
 {
     uint32_t first = records->count;
     struct remote_head *heads = NULL;
-    struct refusal no = controller__require(c, CAPABILITY_TIERING, KE_UNSUPPORTED_VERSION);
+    struct refusal no = controller__require_kraft(c, "use Kraft's tiered storage", KE_UNSUPPORTED_VERSION);
     if (no.code == KE_NONE)
         no = check_source(c, in);
     if (no.code == KE_NONE) {

@@ -50,10 +50,8 @@ void controller_adopt_store(struct controller *c, const struct kp_adopt_store_re
     struct refusal no = NO_REFUSAL;
     if (!b || !image_broker_active(b))
         no = controller__refuse(c, KE_BROKER_NOT_AVAILABLE, "Broker %d is not running.", in->broker_id);
-    else if (release_of(b->features, b->features_count) < RELEASE_HAND_OVER ||
-             !release_broker_can(b, CAPABILITY_TIERING))
-        no = controller__refuse(c, KE_UNSUPPORTED_VERSION, "Broker %d needs Kraft 0.3 or later for this.",
-                                b->id);
+    else if (broker_runs_kafka(b))
+        no = controller__refuse(c, KE_UNSUPPORTED_VERSION, "Broker %d needs Kraft for this.", b->id);
     out->error_code = (int16_t)no.code;
     out->error_message = no.text;
     if (!b || no.code != KE_NONE)
@@ -135,7 +133,7 @@ static struct refusal check_request(struct controller *c, const struct kp_commit
     if (in->commits_count > TIER_COMMITS_MAX)
         return controller__refuse(c, KE_INVALID_REQUEST, "One request can commit at most %d heads.",
                                   TIER_COMMITS_MAX);
-    return controller__require(c, CAPABILITY_TIERING, KE_UNSUPPORTED_VERSION);
+    return controller__require_kraft(c, "use Kraft's tiered storage", KE_UNSUPPORTED_VERSION);
 }
 
 void controller_commit_remote_heads(struct controller *c, const struct kp_commit_remote_heads_request *in,
@@ -211,12 +209,11 @@ struct refusal tier_store__check_configs(struct controller *c, struct slice topi
 
 struct refusal tier_store__check_broker(struct controller *c, broker_id id, int16_t release_level)
 {
-    struct slice topic =
-        release_can(release_level, CAPABILITY_TIERING) ? SLICE_NULL : tier_topic_in_use(c->image);
+    struct slice topic = release_level != RELEASE_STOCK ? SLICE_NULL : tier_topic_in_use(c->image);
     if (slice_is_null(topic))
         return NO_REFUSAL;
     return controller__refuse(c, KE_UNSUPPORTED_VERSION,
                               "Broker %d cannot read the remote records of topic '" SLICE_FMT
-                              "': run Kraft 0.2 or later on it, or turn tiering off first.",
+                              "': run Kraft on it, or turn tiering off first.",
                               id, SLICE_ARG(topic));
 }

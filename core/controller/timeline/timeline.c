@@ -100,7 +100,7 @@ static struct slot slot_of(enum change_kind kind, int64_t number, struct arena *
 
 bool timeline_is_written(const struct image *image)
 {
-    return release_cluster_can(image, CAPABILITY_OWN_RECORDS, NULL);
+    return !cluster_runs_kafka(image);
 }
 
 struct timeline_change *timeline_add(struct timeline_draft *d, enum change_kind kind, struct slice subject,
@@ -285,21 +285,6 @@ static void list_change(struct listing *l, enum change_kind kind, struct slice l
     strbuf_add(&l->rows, &row, sizeof row);
 }
 
-static void list_older_nodes(struct listing *l, time_ms now)
-{
-    if (!timeline_is_written(l->image)) {
-        add_gap(l, now, "",
-                "nothing is recorded while a registered node runs Apache Kafka or Kraft's first release");
-        return;
-    }
-    for (const struct image_controller *c = NULL; (c = image_controller_next(l->image, c)) != NULL;) {
-        if (!release_can(release_of(c->features, c->features_count), CAPABILITY_TIMELINE)) {
-            add_gap(l, now, "", "a controller runs an older release, and records nothing while it is active");
-            return;
-        }
-    }
-}
-
 static int by_time(const void *left, const void *right)
 {
     const change_row *a = left, *b = right;
@@ -321,7 +306,8 @@ void timeline_describe(const struct image *image, const struct request_context *
                         first > 0 && number == first);
         }
     }
-    list_older_nodes(&l, now);
+    if (!timeline_is_written(l.image))
+        add_gap(&l, now, "", "nothing is recorded while a registered node runs Apache Kafka");
     kp_describe_history_response_init(out);
     out->has_timeline = true;
     out->changes_count = (int32_t)(l.rows.len / sizeof(change_row));

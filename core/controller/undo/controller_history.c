@@ -49,7 +49,7 @@ static int64_t configured_undo_ms(const struct controller *c)
 
 int64_t controller__undo_ms(const struct controller *c)
 {
-    return release_cluster_can(c->image, CAPABILITY_HISTORY, NULL) ? configured_undo_ms(c) : 0;
+    return !cluster_runs_kafka(c->image) ? configured_undo_ms(c) : 0;
 }
 
 struct event controller__event(struct controller *c, enum event_type type, struct uuid topic_id,
@@ -106,7 +106,6 @@ static void describe_for_preview(struct controller *c, struct slice topic,
         struct undo_facts facts = undo_facts_of(c->image, t);
         out->is_tiered = facts.tiered;
         out->is_copy = facts.copy;
-        out->was_mirrored = facts.copy;
     }
 }
 
@@ -212,7 +211,7 @@ static struct refusal alter(struct controller *c, const struct kp_alter_history_
             "A transaction that is still open decides a group's position in %.*s. Try again "
             "once it has ended or timed out; 'kraft-admin txn list' shows it.",
             SLICE_ARG(e.subject));
-    struct refusal gate = controller__require(c, CAPABILITY_HISTORY, KE_UNSUPPORTED_VERSION);
+    struct refusal gate = controller__require_kraft(c, "keep a history for an undo", KE_UNSUPPORTED_VERSION);
     return gate.code != KE_NONE ? gate : kinds[e.type]->undo(c, &e, undo, records);
 }
 

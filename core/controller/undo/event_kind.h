@@ -36,7 +36,7 @@ struct event_kind {
 
 extern const struct event_kind topic_deleted_kind, records_removed_kind, offsets_changed_kind;
 
-// How long a new event would be kept; 0 also while an older node is registered.
+// How long a new event would be kept; 0 also while a node of Kafka is registered.
 int64_t controller__undo_ms(const struct controller *c);
 // An event of this moment and of c->caller, whose first record would be the next of `records`.
 struct event controller__event(struct controller *c, enum event_type type, struct uuid topic_id,

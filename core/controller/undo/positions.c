@@ -264,13 +264,12 @@ void positions_mark_pending(struct record_list *records, log_offset id, partitio
     event_set_detail(records, id, pending_key(shard, &key), SLICE_LIT("true"));
 }
 
-// After a downgrade, nothing may wait for a coordinator that does not know the mark.
+// Nothing may wait for a coordinator of Kafka, which does not know the mark.
 bool positions_are_pending(const struct image *image, log_offset id, partition_id shard)
 {
     struct key key;
     return !slice_is_null(event_detail(image, id, pending_key(shard, &key))) &&
-           !positions_are_stored(image, id, shard) &&
-           release_cluster_can(image, CAPABILITY_SHARE_POSITIONS, NULL);
+           !positions_are_stored(image, id, shard) && !cluster_runs_kafka(image);
 }
 
 bool positions_await_transaction(const struct image *image, log_offset id)
@@ -292,7 +291,7 @@ static const struct image_topic *share_state_topic(const struct image *image)
 void positions_include_share_groups(struct record_list *records, const struct image *image,
                                     const struct event *e, time_ms began)
 {
-    if (!share_state_topic(image) || !release_cluster_can(image, CAPABILITY_SHARE_POSITIONS, NULL))
+    if (!share_state_topic(image))
         return;
     event_set_detail(records, e->id, SLICE_LIT(PREFIX "share"),
                      slice_str(arena_printf(records->arena, "%lld", (long long)began)));
@@ -330,11 +329,10 @@ time_ms positions_held_since(const struct image *image, log_offset id)
     return private_state_take_number(&value);
 }
 
-// After a downgrade, no shard may wait for a controller that cannot store them.
+// No shard may wait for a controller of Kafka, which cannot store them.
 bool positions_have_share_groups(const struct image *image, log_offset id)
 {
-    return !slice_is_null(event_detail(image, id, SLICE_LIT(PREFIX "share"))) &&
-           release_cluster_can(image, CAPABILITY_SHARE_POSITIONS, NULL);
+    return !slice_is_null(event_detail(image, id, SLICE_LIT(PREFIX "share"))) && !cluster_runs_kafka(image);
 }
 
 bool positions_lack_share_groups(const struct image *image, log_offset id)

@@ -259,8 +259,7 @@ static void take_offer(struct controller *c, const struct event *e, struct rebui
              offer.end == best.end)
         rebuilt_offer_store_twin(records, c->image, e->id, (partition_id)index, attempt, &offer);
     struct removed_ranges rest = removed_ranges_without(&ranges, is_better ? &offer.runs : &best.runs);
-    if (count_lacking(&rest, is_better ? &best : &offer) < removed_ranges_size(&rest) &&
-        release_cluster_can(c->image, CAPABILITY_LINKED_REBUILDS, NULL))
+    if (count_lacking(&rest, is_better ? &best : &offer) < removed_ranges_size(&rest))
         event_set_detail(records, e->id, REMOVAL_MORE_KEY,
                          slice_str(arena_printf(c->arena, "%lld", (long long)attempt)));
 }

@@ -140,8 +140,7 @@ const struct event *removals_to_join(const struct removals *r, struct slice prin
         if (!slice_equal(e->by, principal) || !removal_is_trim(r->image, e))
             continue;
         bool is_recent = e->state == EVENT_KEPT && now - e->time <= undo_ms / 2;
-        bool omits_share_groups = positions_lack_share_groups(r->image, e->id) &&
-                                  release_cluster_can(r->image, CAPABILITY_SHARE_POSITIONS, NULL);
+        bool omits_share_groups = positions_lack_share_groups(r->image, e->id);
         return is_recent && !omits_share_groups && removal_is_of_present_round(r->image, e) ? e : NULL;
     }
     return NULL;

@@ -152,7 +152,7 @@ static void begin(struct shard *s, const struct event *e, struct topic_event *t)
         hand_in(s, t, true);
     }
     hmap_put_u64(&history_of(s)->topics, (uint64_t)t->id, t);
-    if (e->type == EVENT_TOPIC_DELETED && release_cluster_can(s->image, CAPABILITY_HISTORY, NULL))
+    if (e->type == EVENT_TOPIC_DELETED && !cluster_runs_kafka(s->image))
         hmap_put_uuid(&history_of(s)->awaited, t->topic, t);
 }
 
@@ -425,8 +425,8 @@ const struct kp_report_history_request *group_doubt_of_fetch(struct shard *s, st
         unknown += !image_topic_named(s->image, in->topics[i].name);
     if (unknown == 0 || in->group_id.len > POSITION_GROUP_BYTES_MAX || !has_positions(s, in->group_id))
         return NULL;
-    if (!release_cluster_can(s->image, CAPABILITY_HISTORY, NULL))
-        return NULL; // no undo can begin, and an older controller would never answer
+    if (cluster_runs_kafka(s->image))
+        return NULL; // no undo can begin, and a controller of Kafka would never answer
     struct kp_report_history_request *q = arena_alloc(call->arena, sizeof *q);
     kp_report_history_request_init(q);
     q->type = slice_str(event_type_name(EVENT_OFFSETS_CHANGED));

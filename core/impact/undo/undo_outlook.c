@@ -42,8 +42,6 @@ static const char *obstacle(const struct impact_change *c)
         undo_obstacle((struct undo_facts){c->subject, c->partitions_count, c->undo.tiered, c->undo.copy});
     if (why)
         return why;
-    if (c->kind == IMPACT_DELETE_TOPIC && c->undo.mirrored)
-        return "a controller before 0.7.0 keeps no topic that a mirror has ever copied";
     return c->kind == IMPACT_CONFIGS && !c->cleanup.unknown ? obstacle_in_configs(&c->cleanup) : NULL;
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Translates between a mirrored partition and the rows and reports of 0.3.0 and 0.4.0. The rows are:
+// Reads the rows that 0.3.0 and 0.4.0 have stored, and reports a partition in their terms. The rows are:
 //
 //   state    ROUND CUT-EPOCH CUT-OFFSET CUT-DONE FORK-EPOCH FORK-OFFSET STOP
 //   epochs   ROUND FOLLOWED COPIED SHARED-EPOCH     (0.4.0)
@@ -9,10 +9,7 @@
 // without a CUT-EPOCH, and its last entry in SHARED-EPOCH and CUT-OFFSET. If it got no fork, FORK-EPOCH is 0.
 #include "core/metadata/mirror/mirror_old_rows.h"
 
-#include <inttypes.h>
-
 #include "core/base/hash.h"
-#include "core/metadata/release.h"
 #include "core/protocol/gen/commit_mirror_request.h"
 #include "core/protocol/gen/describe_mirrors_response.h"
 
@@ -56,15 +53,21 @@ static old_fork old_fork_of(const struct mirrored_partition *p, old_fork f)
 
 // ---- reports
 
+bool mirror_reports_have_histories(const struct kp_describe_mirrors_response *in)
+{
+    for (int32_t i = 0; i < in->mirrors_count; i++)
+        for (int32_t k = 0; k < in->mirrors[i].topics_count; k++)
+            if (in->mirrors[i].topics[k].partitions_count > 0 &&
+                in->mirrors[i].topics[k].partitions[0].history.len == 0)
+                return false;
+    return true;
+}
+
 struct mirror_history mirror_history_reported(const struct kp_describe_mirrors_response_partition *in)
 {
     struct mirror_history h;
-    old_fork f = *in;
-    if (mirror_history_take(&f.history, &h))
-        return h;
-    if (!f.waited && f.shared_offset < 0) // from 0.3.0
-        f.shared_offset = f.fork_offset;
-    return history_of(&f);
+    struct slice text = in->history;
+    return mirror_history_take(&text, &h) ? h : mirror_history_created_by(SITE_PEER);
 }
 
 struct mirror_history mirror_history_of_cut(const struct kp_commit_mirror_request_cut *in)
@@ -81,7 +84,7 @@ struct mirror_history mirror_history_of_cut(const struct kp_commit_mirror_reques
     return h;
 }
 
-// A failback of 0.3.0 would cut the source's records at the fork of a drill.
+// A drill tells no fork, so that no failback cuts the source's records there.
 void mirror_history_report(const struct mirrored_partition *p, struct arena *arena,
                            struct kp_describe_mirrors_response_partition *out)
 {
@@ -164,34 +167,9 @@ void mirror_old_rows_read(const struct image *image, struct private_section sect
         mirrored_partition_fence(p);
 }
 
-static int64_t stamp_of(struct slice state, struct slice epochs)
-{
-    return (int64_t)(hash_pair(state.data, state.len, hash_bytes(epochs.data, epochs.len)) >> 1);
-}
-
 int64_t mirror_old_rows_stamp(const struct image *image, struct private_section section)
 {
-    return stamp_of(private_section_get(image, section, STATE), private_section_get(image, section, EPOCHS));
-}
-
-int64_t mirror_old_rows_write(struct record_list *records, const struct image *image,
-                              struct private_section section, int32_t round,
-                              const struct mirrored_partition *p)
-{
-    struct arena *arena = records->arena;
-    old_fork f = old_fork_of(p, (old_fork){0});
-    struct slice state = slice_str(
-        arena_printf(arena, "%d %d %" PRId64 " %d %d %" PRId64 " " SLICE_FMT, round, p->cut_epoch,
-                     f.waited ? f.shared_offset : p->cut_offset, f.waited || p->cut_done,
-                     p->mode == MIRROR_MODE_NONE ? 0 : p->fork_epoch, p->fork_offset, SLICE_ARG(p->stop)));
-    struct slice epochs = slice_str(arena_printf(arena, "%d %d %d %d", round, f.followed_epoch, p->copied,
-                                                 f.waited ? f.shared_epoch : -1));
-    private_section_set(records, section, STATE, state);
-    if (!slice_equal(epochs, private_section_get(image, section, EPOCHS)) &&
-        release_cluster_can(image, CAPABILITY_MIRROR_SWITCHES, NULL))
-        private_section_set(records, section, EPOCHS, epochs);
-    struct slice kind = p->cut_kind == CUT_OF_DRILL ? DISCARD : RECOPY, row;
-    if (p->cut_kind != CUT_OF_TAIL && !find_row(image, section, kind, p->cut_epoch, &row))
-        private_section_set(records, section, kind, slice_str(arena_printf(arena, "%d", p->cut_epoch)));
-    return stamp_of(state, epochs);
+    struct slice state = private_section_get(image, section, STATE);
+    struct slice epochs = private_section_get(image, section, EPOCHS);
+    return (int64_t)(hash_pair(state.data, state.len, hash_bytes(epochs.data, epochs.len)) >> 1);
 }

@@ -8,8 +8,8 @@
 //   partition  history: STAMP ROUND SOURCE-TOPIC-ID MODE HISTORY COPIED CUT-KIND CUT-EPOCH CUT-OFFSET
 //                       CUT-DONE FORK-KIND FORK-EPOCH FORK-OFFSET STOP
 //
-// A partition also has the rows of earlier releases (mirror_old_rows.h). STAMP is theirs, so a row that one
-// of those releases has outdated does not count.
+// A partition may also have the rows of earlier releases (mirror_old_rows.h). STAMP is theirs, so a row that
+// one of those releases has outdated does not count. Release 0.7.0 checks it too.
 #include "core/metadata/mirror/mirrors.h"
 
 #include <ctype.h>
@@ -387,9 +387,7 @@ void mirrored_partition_write(struct record_list *records, const struct image *i
                               const struct mirrored_partition *p)
 {
     struct private_section section = mirrored_section(topic, index);
-    int64_t stamp = mirror_old_rows_write(records, image, section, t->round, p);
-    if (!release_cluster_can(image, CAPABILITY_HISTORY, NULL))
-        return;
+    int64_t stamp = mirror_old_rows_stamp(image, section);
     char peer[UUID_TEXT_BYTES];
     uuid_format(t->source_id, peer);
     struct slice history = mirror_history_text(&p->history, records->arena);

@@ -354,7 +354,7 @@ static int32_t list_new_disks(const struct entry_facts *facts, struct arena *are
     return count;
 }
 
-// A broker of an earlier release tells no sizes.
+// A broker of Kafka tells no sizes.
 static void add_kept_bytes(const struct entry_facts *facts, struct entry *events, int32_t count)
 {
     struct hmap by_id;

@@ -68,7 +68,7 @@ static void reply(struct controller_op *op)
 static enum demotion_mode mode_of(const struct controller_node *cn)
 {
     const struct server_config *config = cn->opts.config;
-    if (!config || !cn->committed || !release_cluster_can(cn->committed, CAPABILITY_DEMOTION, NULL))
+    if (!config || !cn->committed || cluster_runs_kafka(cn->committed))
         return DEMOTION_MODE_ADVISE;
     struct slice mode =
         image_config_value(cn->committed, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), SLICE_LIT(MODE_KEY));

@@ -7,11 +7,10 @@
 
 #define RETIRED_AFTER_MS 10000 // of silence; a running observer fetches several times a second
 
-// A broker with the same id observes too. Only Kraft's controllers from 0.3.0 on say which of the two they
-// are.
+// A broker with the same id observes too. Only Kraft's controllers say which of the two they are.
 static bool follows(struct controller_node *cn, node_id id, int16_t release)
 {
-    bool names_listener = release != RELEASE_STOCK && release >= RELEASE_HAND_OVER;
+    bool names_listener = release != RELEASE_STOCK;
     time_ms now = node_wall(cn->opts.node);
     for (const struct controller_observer *o = cn->observers; o < cn->observers + cn->observers_count; o++)
         if (o->id == id && now - o->last_fetch_ms <= RETIRED_AFTER_MS && (o->listener || !names_listener))
@@ -25,9 +24,8 @@ void retired_controllers_forget(struct controller_node *cn, struct controller *c
         cn->sessions.started + RETIRED_AFTER_MS * 1000ULL) // the observers have yet to find this leader
         return;
     for (const struct image_controller *n = NULL; (n = image_controller_next(c->image, n)) != NULL;) {
-        int16_t release = release_of(n->features, n->features_count);
-        bool is_older = release < RELEASE_CURRENT || release == RELEASE_STOCK;
-        if (!is_older || quorum_link_to(cn->quorum, n->id) != QUORUM_LINK_NONE ||
+        int16_t release = release_of_controller(n);
+        if (release_is_current(release) || quorum_link_to(cn->quorum, n->id) != QUORUM_LINK_NONE ||
             controller_is_voter(c, n->id) || follows(cn, n->id, release))
             continue;
         log_info(cn->opts.log, "controller",

@@ -97,8 +97,7 @@ static void fill_topic(struct kp_create_topics_request_creatable_topic *t, const
     kp_create_topics_request_creatable_topic_init(t);
     t->name = name;
     t->num_partitions = is_set(config, "num.partitions") ? config->num_partitions : -1;
-    bool names_factor = is_set(config, "default.replication.factor") &&
-                        !release_cluster_can(image, CAPABILITY_DEFAULT_COPIES, NULL);
+    bool names_factor = is_set(config, "default.replication.factor") && !cluster_is_upgraded(image);
     t->replication_factor = names_factor ? config->replication_factor : -1;
     internal_topic_configure(t, &config->values, image, arena);
 }

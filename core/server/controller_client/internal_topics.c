@@ -59,7 +59,7 @@ static const struct internal_topic {
 static bool has_stock_controller(const struct image *image)
 {
     for (const struct image_controller *c = NULL; (c = image_controller_next(image, c)) != NULL;)
-        if (release_of(c->features, c->features_count) == RELEASE_STOCK)
+        if (release_of_controller(c) == RELEASE_STOCK)
             return true;
     return false;
 }

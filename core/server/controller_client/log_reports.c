@@ -8,7 +8,6 @@
 //  - another controller becomes active: it wants the logs again;
 //  - a directory is slow or hangs: the job is abandoned, and rounds skip that directory until it returns;
 //  - the controller does not serve ReportLogs: losses go as directory assignments, and no log is compared.
-// A controller before release 0.4 ignores the request's removals, and leaves its adoptions unheard.
 #include "core/server/controller_client/log_reports.h"
 
 #include "core/base/backoff.h"
@@ -67,7 +66,7 @@ struct log_reports {
     struct broker *broker;
     struct node_loop *loop;             // broker loop
     struct controller_channel *ch;      // to the active controller
-    const struct dir_assignments *dirs; // for older controllers
+    const struct dir_assignments *dirs; // for controllers of Kafka
     struct list waiting;                // entries without a place in `round`
     atomic_int due_count;               // entries that keep a starting broker fenced
     struct node_timer timer;            // starts the next round

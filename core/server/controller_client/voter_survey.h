@@ -18,7 +18,7 @@ struct voter_state {
     bool answers;               // it runs, on the directory that has the vote
     const char *error;          // why not; NULL if it answers
     char refusal[ERRMSG_BYTES]; // see describe_voters.schema; may be empty
-    log_offset log_end_offset;  // -1 if it did not say, as Apache Kafka and older releases do not
+    log_offset log_end_offset;  // -1 if it did not say, as Apache Kafka does not
 };
 
 struct voter_report {

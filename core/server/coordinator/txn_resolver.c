@@ -5,7 +5,7 @@
 // first verdict settles a question, so a transaction waits for no coordinator but its own. Otherwise:
 //  - a coordinator is away or loading: it is asked again, for as long as a question is open;
 //  - none knows the producer: all are asked again to confirm that, and then the outcome is unknown;
-//  - some run an earlier release or Kafka: the transaction goes on, unless its producer has left its epoch;
+//  - some run Apache Kafka: the transaction goes on, unless its producer has left its epoch;
 //  - the marker fails, or the leader epoch has changed: the partition lists the transaction again.
 #include "core/server/coordinator/txn_resolver.h"
 
@@ -198,9 +198,9 @@ static const struct image_broker *broker_of(const struct call *c)
     return p ? image_broker(image, p->leader) : NULL;
 }
 
-static bool is_too_old(const struct image_broker *broker)
+static bool cannot_tell(const struct image_broker *broker)
 {
-    return broker && !release_broker_can(broker, CAPABILITY_TXN_OUTCOMES);
+    return broker && broker_runs_kafka(broker);
 }
 
 static void send_call(struct call *c)
@@ -208,7 +208,7 @@ static void send_call(struct call *c)
     struct inquiry *in = c->inquiry;
     struct broker_loop *loop = in->owner->loop;
     const struct image_broker *to = broker_of(c);
-    if (!to || is_too_old(to))
+    if (!to || cannot_tell(to))
         return;
     c->state = CALL_SENT;
     if (to->id != loop->broker->settings.id) {
@@ -231,7 +231,7 @@ static struct tally count_calls(const struct inquiry *in)
     struct tally t = {0};
     for (int32_t i = 0; i < in->calls_count; i++) {
         const struct call *c = &in->calls[i];
-        if (c->state == CALL_DUE && is_too_old(broker_of(c)))
+        if (c->state == CALL_DUE && cannot_tell(broker_of(c)))
             t.too_old++;
         else if (c->state == CALL_DUE)
             t.due++;

@@ -332,7 +332,7 @@ static int32_t idle_wait_ms(const struct fetcher *f, const struct image *image)
 static void locate(struct fetcher *f, const struct image *image)
 {
     const struct image_broker *leader = image_broker(image, f->leader);
-    f->stock_leader = leader != NULL && !release_broker_can(leader, CAPABILITY_REPAIR);
+    f->stock_leader = leader != NULL && broker_runs_kafka(leader);
     f->idle_wait_ms = idle_wait_ms(f, image);
     if (!leader || leader->epoch == f->leader_registration)
         return;

@@ -151,7 +151,7 @@ struct fetcher {
     broker_id leader;                      // whom it fetches from
     struct fetcher_owner *owner;           // of the set
     broker_epoch leader_registration;      // which `host` and `port` come from
-    bool stock_leader;                     // it is Apache Kafka, or Kraft before 0.2
+    bool stock_leader;                     // it is Apache Kafka
     char *host;                            // of the leader's inter-broker listener; NULL if it has none
     uint16_t port;                         // of that listener
     char client_id[48];                    // for request headers

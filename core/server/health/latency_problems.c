@@ -35,9 +35,8 @@ static const char *why_spared(const struct controller *c, enum latency_verdict v
         return "is not demoted, because its load made another leader slow too";
     if (c->sessions->latency.mode != DEMOTION_MODE_ADVISE)
         return "is being demoted";
-    return release_cluster_can(c->image, CAPABILITY_DEMOTION, NULL)
-               ? "is not demoted, because kraft.demotion.mode only advises"
-               : "is not demoted until all nodes are upgraded";
+    return !cluster_runs_kafka(c->image) ? "is not demoted, because kraft.demotion.mode only advises"
+                                         : "is not demoted while a node runs Apache Kafka";
 }
 
 // ---- what a demotion has traded ----

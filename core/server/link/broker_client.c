@@ -207,8 +207,7 @@ static void ready_cb(struct peer_line *peer)
         l->usable = true;
         advance(l);
     } else if (peer_line_version(peer, KP_API_ACT_FOR_CLIENT, 0, 0) < 0) {
-        (void)fail(l,
-                   (struct broker_response){.err = ERR_STATE, .body = SLICE_LIT("That needs Kraft 0.3.0.")});
+        (void)fail(l, (struct broker_response){.err = ERR_STATE, .body = SLICE_LIT("That needs Kraft.")});
     } else {
         struct kp_act_for_client_request request = {.user = opts->acts_for->principal_name,
                                                     .host = opts->acts_for->client_host};

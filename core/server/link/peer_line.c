@@ -123,13 +123,10 @@ void peer_line_expect(struct peer_line *l, uint32_t ms)
     node_timer_start(l->opts.loop, &l->timer, ms);
 }
 
-// The place of an API in `versions`; -1 none. Releases before ReportLogs serve Kraft's own APIs without
-// listing them to other nodes, so the list says nothing about the older ones.
+// The place of an API in `versions`; -1 none.
 static int slot_of(int16_t api)
 {
-    if (api >= 0 && api < KP_API_COUNT)
-        return api;
-    return api >= KP_API_REPORT_LOGS && kp_api_find(api) ? KP_API_SLOT(api) : -1;
+    return api >= 0 && kp_api_find(api) ? KP_API_SLOT(api) : -1;
 }
 _Static_assert(KP_API_SLOTS <= PEER_LINE_APIS_MAX, "every API has a slot");
 

@@ -125,8 +125,7 @@ static void unwatch(struct watched *b)
 
 static bool is_wanted(const struct connection_watch *w, const struct image_broker *b)
 {
-    return b && !b->fenced && b->id != w->opts.self && b->endpoints_count > 0 &&
-           release_of(b->features, b->features_count) != RELEASE_STOCK &&
+    return b && !b->fenced && b->id != w->opts.self && b->endpoints_count > 0 && !broker_runs_kafka(b) &&
            !(w->opts.skips && w->opts.skips(b));
 }
 

@@ -437,7 +437,7 @@ static void line_cb(void *data, enum probe_line_event event)
 
 bool failure_detector_watches(const struct image_broker *b)
 {
-    return release_broker_can(b, CAPABILITY_REPAIR);
+    return !broker_runs_kafka(b);
 }
 
 static bool takes_part(const struct failure_detector *d, const struct image_broker *b)

@@ -9,7 +9,7 @@
 //
 // Fetches count as signs of life. A probe leaves when a follower's next fetch is overdue, and when one of the
 // three brokers with the next ids has been quiet for a period. So every broker has close observers, and the
-// idle cost hardly grows with the cluster. Kafka brokers and those before Kraft 0.2.0 stay PEER_UNKNOWN.
+// idle cost hardly grows with the cluster. Kafka's brokers stay PEER_UNKNOWN.
 #ifndef KRAFT_SERVER_FAILURE_DETECTOR_H
 #define KRAFT_SERVER_FAILURE_DETECTOR_H
 

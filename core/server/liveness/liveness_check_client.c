@@ -70,7 +70,7 @@ static void send_request(struct call *call)
     peer_line_expect(&call->line, LIVENESS_CHECK_WAIT_MS + TIMEOUT_MS);
 }
 
-// The line to an older release stays idle until that process ends.
+// The line to a node of Kafka stays idle until that process ends.
 static void line_ready(struct peer_line *l)
 {
     if (peer_line_version(l, KP_API_ROLL_CALL, 0, 0) == 0)
@@ -200,8 +200,7 @@ void liveness_check_client_update(struct liveness_check_client *c, const struct 
     unsigned count = 0;
     for (const struct image_controller *k = NULL;
          count < CONTROLLERS_MAX && (k = image_controller_next(image, k)) != NULL;)
-        if (k->id != c->opts.id && k->endpoints_count > 0 &&
-            release_of(k->features, k->features_count) != RELEASE_STOCK)
+        if (k->id != c->opts.id && k->endpoints_count > 0 && release_of_controller(k) != RELEASE_STOCK)
             wanted[count++] = k;
     mutex_lock(&c->lock);
     bool same = count == c->targets_count;

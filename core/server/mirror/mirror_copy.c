@@ -186,8 +186,7 @@ static bool awaits_count(const struct copy *c)
 {
     const struct image *image = c->service->image;
     return c->at.skips && c->skipped_end > c->at.log_end &&
-           copied_skips_of(image, c->key.topic_id, c->key.index).end <= c->at.log_end &&
-           release_cluster_can(image, CAPABILITY_COPIED_STATE, NULL);
+           copied_skips_of(image, c->key.topic_id, c->key.index).end <= c->at.log_end;
 }
 
 static void hold(struct copy *c, const char *reason)

@@ -151,7 +151,7 @@ void mirror_service_describe(struct mirror_service *s, const struct image *image
                              struct arena *arena, mirrors_report *out)
 {
     kp_describe_mirrors_response_init(out);
-    out->stores_switches = release_cluster_can(image, CAPABILITY_MIRROR_SWITCHES, NULL);
+    out->stores_switches = true; // the previous release asks
     out->mirrors = arena_alloc(arena, (size_t)mirror_count(image) * sizeof *out->mirrors);
     for (int32_t i = 0; i < mirror_count(image); i++) {
         struct mirror m = mirror_at(image, i);

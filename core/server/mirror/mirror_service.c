@@ -48,8 +48,7 @@ static bool make_report(struct mirror_service *s, struct copy *c, struct kp_comm
     struct mirrored_partition known = mirrored_partition_of(s->image, c->key.topic_id, &origin, c->key.index);
     if (copied_skips_of(s->image, c->key.topic_id, c->key.index).end >= c->skipped_end)
         c->skipped_from = c->skipped_end = 0;
-    bool has_new_epoch =
-        c->at.copied > known.copied && release_cluster_can(s->image, CAPABILITY_MIRROR_SWITCHES, NULL);
+    bool has_new_epoch = c->at.copied > known.copied;
     *out = (struct kp_commit_mirror_request_report){.topic_id = c->key.topic_id,
                                                     .partition_index = c->key.index,
                                                     .leader_epoch = c->epoch,

@@ -21,7 +21,7 @@
 #define ACLS_BYTES_MAX (128U << 20)
 #define BATCH_ACLS 1000
 #define COMMON "common"
-#define COPYING "copying" // while older nodes run: it may have been created without an answer
+#define COPYING "copying" // stored by earlier releases: it may have been created without an answer
 
 struct known_acl {
     struct image_acl acl;
@@ -120,8 +120,6 @@ static struct slice row_after_change(struct sync_task *t, const struct known_acl
 
 static void take_result(struct sync_task *t, const struct known_acl *k, int16_t error, struct slice message)
 {
-    if (error == KE_NONE && !sync__stores_rows(t))
-        sync__remember(t, COPIED_ACL, k->name, NO_PART, row_after_change(t, k));
     if (error != KE_NONE && !sync__is_outdated(t, error))
         sync__fail(t, "cannot %s an ACL here: %s", k->present ? "delete" : "create",
                    sync__error(t, error, message));
@@ -267,8 +265,6 @@ static bool compare(struct sync_task *t, const struct known_acl *k)
         omit(t, &k->acl, "", "which was removed here");
     if (!common && k->present)
         sync__remember(t, COPIED_ACL, k->name, NO_PART, SLICE_LIT(COMMON));
-    else if (!common && !begun && !sync__stores_rows(t))
-        sync__remember(t, COPIED_ACL, k->name, NO_PART, SLICE_LIT(COPYING));
     return !common && !k->present;
 }
 

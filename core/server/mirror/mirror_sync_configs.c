@@ -109,12 +109,12 @@ static struct source_configs configs_of_source(const described_configs *in)
     return all;
 }
 
-// The controller would refuse such a value, and with it the other changes of the topic. An older controller
-// refuses even the default, because it does not know the key. A removal always passes.
+// The controller would refuse such a value, and with it the other changes of the topic. A removal always
+// passes.
 static bool waits_for_upgrade(const struct sync_task *t, struct slice name, struct seen_value value)
 {
     return value.kind == SEEN_OWN &&
-           !release_cluster_obeys(t->round.image, config_find(CONFIG_KIND_TOPIC, name), NULL);
+           !cluster_obeys(t->round.image, config_find(CONFIG_KIND_TOPIC, name), NULL);
 }
 
 void sync__compare_configs(struct sync_task *t, struct sync_topic *topic, const described_configs *in,

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Gathers what both clusters remember of each other, and stores what a round has seen.
 //
-// A row stays in the task's memory until the controller has it, which takes until the end of an upgrade if
-// older nodes run.
+// A row stays in the task's memory until the controller has it.
 #include <stdio.h>
 #include "core/base/mem.h"
 #include "core/metadata/release.h"
@@ -176,11 +175,6 @@ void sync__tag_change(struct sync_task *t, struct kp_unknown_tags *tags, enum co
     kp_tag_add_copied_change(tags, &change, &t->batch);
 }
 
-bool sync__stores_rows(const struct sync_task *t)
-{
-    return release_cluster_can(t->round.image, CAPABILITY_COPIED_STATE, NULL);
-}
-
 bool sync__is_outdated(struct sync_task *t, int16_t error)
 {
     t->round.failed |= error == KE_INVALID_UPDATE_VERSION;
@@ -221,7 +215,7 @@ void sync__store_copied(struct sync_task *t)
 {
     static const struct sync_api api = {
         .what = "store what was copied", .key = KP_API_COMMIT_COPIED, .take = take_stored};
-    if (hmap_count(&t->unstored) == 0 || !sync__stores_rows(t))
+    if (hmap_count(&t->unstored) == 0)
         return;
     arena_reset(&t->batch);
     struct slice *keys = SYNC_ARRAY(&t->batch, keys, BATCH_ROWS + 1);

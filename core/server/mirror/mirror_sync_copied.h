@@ -30,11 +30,9 @@ void sync__remember(struct sync_task *t, enum copied_kind kind, struct slice nam
 // The value of a row that has nothing to remember. It is kept, empty, only to outweigh the source's.
 struct slice sync__blank_row(struct sync_task *t, enum copied_kind kind, struct slice name);
 // Marks an item of a request as this round's change, so that the controller stores the row with it, or
-// refuses both. While older nodes run, the controller stores no row, so the caller remembers it once the
-// change is made.
+// refuses both.
 void sync__tag_change(struct sync_task *t, struct kp_unknown_tags *tags, enum copied_kind kind,
                       struct slice name, struct slice value);
-bool sync__stores_rows(const struct sync_task *t); // no older node runs
 // Whether the item was refused because the round is out of date. That fails the round, but is no problem.
 bool sync__is_outdated(struct sync_task *t, int16_t error);
 void sync__forget_unstored(struct sync_task *t);

@@ -111,8 +111,6 @@ static void take_altered(struct sync_task *t, void *data, const void *response, 
             if (!slice_equal(in->responses[k].resource_name, group))
                 continue;
             int16_t error = in->responses[k].error_code;
-            if (error == KE_NONE && !sync__stores_rows(t))
-                sync__remember(t, COPIED_GROUP, group, NO_PART, batch->seen[i]);
             if (error != KE_NONE && !sync__is_outdated(t, error))
                 sync__refuse(
                     t, "group " SLICE_FMT ": its configs are refused here; set others in their place: %s",

@@ -150,8 +150,7 @@ static bool predates_discard(const struct sync_task *t, const struct snapshot_to
                              const struct group_position *start)
 {
     if (!topic || start->error != KE_NONE || start->offset < 0 ||
-        t->round.snapshot->kind != SNAPSHOT_LOWERING ||
-        !release_cluster_can(t->round.image, CAPABILITY_SHARE_POSITIONS, NULL))
+        t->round.snapshot->kind != SNAPSHOT_LOWERING)
         return false;
     struct mirrored_partition p = mirrored_partition_in(t->round.image, topic->id, start->partition);
     return p.mode == MIRROR_MODE_COPY && p.cut_kind == CUT_OF_DRILL && start->epoch < p.cut_epoch;

@@ -89,8 +89,6 @@ static void change_committed(struct sync_task *t, int32_t first, int32_t end, st
 {
     const struct synced_group *g = changes->group;
     bool reversed = g->offsets[first].topic->now->local.origin.adopted > 0;
-    // An older coordinator drops the origin.
-    bool keeps_origin = sync__stores_rows(t);
     for (int32_t i = first; i < end; i++) {
         const struct local_offset *local = &g->local[i];
         struct sync_offset here = local->read;
@@ -100,7 +98,7 @@ static void change_committed(struct sync_task *t, int32_t first, int32_t end, st
         if (local->unreadable || !decide(&g->offsets[i], &here, g->offsets[i].read, reversed, changes, &c))
             continue;
         bool same_origin = local->read.origin.copied == c.offset && !local->read.origin.on_copy;
-        if (c.offset != c.replaced || !local->same_metadata || (keeps_origin && !same_origin))
+        if (c.offset != c.replaced || !local->same_metadata || !same_origin)
             changes->offsets[changes->count++] = c;
     }
 }
@@ -228,8 +226,7 @@ static bool take_commit_error(struct sync_task *t, const struct synced_group *g,
     bool has_members = error == KE_UNKNOWN_MEMBER_ID || error == KE_NON_EMPTY_GROUP;
     if (error == KE_NONE || (error == KE_UNSTABLE_OFFSET_COMMIT && !lowering))
         return false;
-    if (has_members && lowering && !g->share &&
-        release_cluster_can(t->round.image, CAPABILITY_MIRROR_SWITCHES, NULL))
+    if (has_members && lowering && !g->share)
         return true; // its coordinator does it at the cut
     if (has_members && lowering)
         sync__note(t, "group " SLICE_FMT ": it has members here, so its offsets are not lowered",

@@ -81,15 +81,6 @@ static void take_later_fork(struct sync_task *t, struct sync_topic *topic, const
         p->source_fork = fork + (fork == in->fork_offset && !in->waited);
 }
 
-static bool waits_for_cut(const struct sync_round *r, const struct sync_topic *topic,
-                          const mirror_topic_report *in)
-{
-    if (r->peer.tells_waits)
-        return in->waits;
-    return topic->source.mirrors && !sync_topic_is_recreated(topic) && in->partitions_count > 0 &&
-           in->partitions[0].cut_offset < 0;
-}
-
 static void take_topic(struct sync_task *t, const mirror_report *m, const mirror_topic_report *in)
 {
     const struct sync_round *r = &t->round;
@@ -102,11 +93,10 @@ static void take_topic(struct sync_task *t, const mirror_report *m, const mirror
     topic->source.drill = mirror_report_is_drill(in);
     topic->source.mirrors = topic->source.drill || !mirror_report_is_promoted(m, in);
     topic->source.relays = topic->source.mirrors && !topic->source.drill && !is_of_here;
-    topic->source.copies_us = is_of_here && topic->source.mirrors && !in->waits && r->peer.tells_waits;
+    topic->source.copies_us = is_of_here && topic->source.mirrors && !in->waits;
     topic->source.offered = topic->source.from_here && is_giving(r) && slice_equal(m->name, r->mirror.name) &&
                             mirror_switch_covers(&r->sw, topic->name);
-    t->round.peer.uncut_topics +=
-        topic->local.promoted && topic->source.from_here && waits_for_cut(r, topic, in);
+    t->round.peer.uncut_topics += topic->local.promoted && topic->source.from_here && in->waits;
     for (int32_t i = 0; topic->source.from_here && !topic->source.drill && i < in->partitions_count; i++) {
         const mirror_partition_report *p = &in->partitions[i];
         topic->source.taken_back |= p->waited || (!topic->source.mirrors && p->fork_offset < 0);
@@ -164,8 +154,11 @@ static void take_mirrors(struct sync_task *t, void *data, const void *response, 
         fail_mirrors(t, sync__error(t, in->error_code, in->error_message));
         return;
     }
+    if (!mirror_reports_have_histories(in)) { // a guess could cut records that only this cluster has
+        fail_mirrors(t, "it runs a release of Kraft before 0.7.0; upgrade it");
+        return;
+    }
     r->peer.answered = true;
-    r->peer.tells_waits = in->stores_switches;
     for (const mirror_report *m = in->mirrors; m < in->mirrors + in->mirrors_count; m++) {
         r->mutual |= r->mirror.failback && may_adopt_from_here(t, m);
         r->switching |= t->state == MIRROR_DRAINING && will_fence(t, m);

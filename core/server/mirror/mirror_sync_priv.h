@@ -39,7 +39,6 @@ int32_t sync_texts_list(const struct sync_texts *texts, struct arena *arena, str
 struct sync_peer {
     bool answered;
     bool silent;             // the call has failed, unlike with a source that refuses it or is not Kraft
-    bool tells_waits;        // 0.3.0 does not
     int64_t version;         // of its mirror of this cluster that has this one's name; -1 none
     bool in_switch;          // that one has the other half of this one's switch
     enum switch_phase phase; // of its last switch

@@ -175,7 +175,7 @@ void sync__store_writers(struct sync_task *t)
 {
     static const struct sync_api api = {.key = KP_API_COMMIT_MIRROR, .take = take_stored};
     struct sync_round *r = &t->round;
-    if (r->local || !sync__stores_rows(t))
+    if (r->local)
         return;
     struct kp_commit_mirror_request q = {.findings = SYNC_ARRAY(&r->arena, q.findings, r->topics_count + 1)};
     for (size_t i = 0; i < r->topics_count; i++) {

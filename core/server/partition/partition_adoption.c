@@ -269,7 +269,7 @@ void partition_copy_answered_locked(struct partition *p, const struct log_report
         return;
     }
     log_warn(p->env->log, "log",
-             "the controller cannot store a restore; nothing expires from this log until it runs Kraft 0.4",
+             "the controller cannot store a restore; nothing expires from this log until it runs Kraft",
              "log=%s-%d", plog_topic(p->log), p->index);
     if (p->state.replicas_count > 1) {
         set_divergence(p, DIVERGED_UNLISTED, 0);

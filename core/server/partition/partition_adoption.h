@@ -6,7 +6,7 @@
 //    (core/controller/loss/restores.h).
 // 3. A diverged follower sets its whole log aside, reports that, and fetches the leader's.
 //
-// A controller before release 0.4 does none of this, so the report is repeated until a later one takes it.
+// A controller of Kafka does none of this, so the report is repeated until one of Kraft takes it.
 // Meanwhile a leader with too low an epoch takes no writes, a copy gives way to the other replicas as a lost
 // log does, and nothing expires from it.
 #ifndef KRAFT_SERVER_PARTITION_ADOPTION_H

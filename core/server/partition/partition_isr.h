@@ -26,7 +26,7 @@ bool partition_may_ack_locked(struct partition *p, time_ms now);
 // Ends the waits for the followers that are no longer needed. Call it once a lease term while one lasts.
 void partition_review_held(struct partition *p, time_ms now, struct wake_list *wl);
 // Asks the controller to let another in-sync replica lead. False: this replica does not lead, `successor` is
-// not in the ISR, or a proposal is under way. A controller of an older release or of Kafka refuses.
+// not in the ISR, or a proposal is under way. A controller of Kafka refuses.
 bool partition_hand_over_locked(struct partition *p, broker_id successor);
 // The same if this leader is demoted, and a better follower has all that was acknowledged.
 void partition_leave_demoted_locked(struct partition *p);

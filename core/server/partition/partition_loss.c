@@ -119,7 +119,7 @@ void partition_review_loss_locked(struct partition *p, bool is_elected)
     if (partition_loss_is_due_locked(p)) {
         l->has_resigned = true;
     } else if (partition_loss_is_short(l) && !l->has_resigned && has_successor(p)) {
-        // The loss went to an older controller as a directory assignment, which may not have arrived yet.
+        // The loss went to a controller of Kafka as a directory assignment, which may not have arrived yet.
         partition_report_loss_locked(p, l->last);
     } else if (!l->has_resigned) {
         enter(p, LOST_LOG_NONE); // nobody is known to have more, so it leads with what it has

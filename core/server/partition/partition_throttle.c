@@ -65,7 +65,7 @@ enum follower_need partition_need_locked(const struct partition *p, broker_id re
     return is_spare ? NEED_MOVE : NEED_REDUNDANCY;
 }
 
-// While a broker of an earlier release is registered, the plan also lists the replicas of its moves in the
+// While a broker of Apache Kafka is registered, the plan also lists the replicas of its moves in the
 // topic's configs. Such an entry names a leader, and would throttle an old follower that has restarted too.
 // So only "*" counts for a partition that the plan throttles.
 bool partition_throttle_locked(const struct partition *p, broker_id replica, enum throttle_kind *out)

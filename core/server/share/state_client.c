@@ -221,8 +221,7 @@ static const struct broker_api remote_apis[SHARE_STATE_OPS] = {
 static void send_remote(struct pending *p, const struct image_broker *to)
 {
     const struct share_state_call *call = p->call;
-    bool mixes_groups = call->op == SHARE_STATE_WRITE && call->key.group.len > 0 &&
-                        release_of(to->features, to->features_count) != RELEASE_STOCK;
+    bool mixes_groups = call->op == SHARE_STATE_WRITE && call->key.group.len > 0 && !broker_runs_kafka(to);
     p->remote.key = write_name(p->name, &call->key, mixes_groups);
     p->remote.scope = mixes_groups ? SLICE_NULL : call->key.group;
     broker_calls_send(&p->client->remote[call->op], to->id, &p->remote);

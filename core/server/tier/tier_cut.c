@@ -216,8 +216,6 @@ static int propose_rest(struct cutting *c)
 
 static int cut(struct tier_step *step)
 {
-    if (!release_cluster_can(step->image, CAPABILITY_TIER_CUTS, &step->msg))
-        return ERR_UNSUPPORTED;
     if (step->task->head.objects == 0) {
         // The tail can begin below the log start, and so below any head. Each step would commit this one
         // again.

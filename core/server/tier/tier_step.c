@@ -377,7 +377,7 @@ static int lead(struct tier_step *step)
         task->state = TIER_FINISHED;
         return 0;
     }
-    if (!release_cluster_can(step->image, CAPABILITY_TIERING, &step->msg))
+    if (cluster_require_kraft(step->image, "use Kraft's tiered storage", &step->msg) != 0)
         return ERR_UNSUPPORTED;
     if (!is_off && step->view.config.delete_on_disable) {
         tier__log(step, LOG_LEVEL_INFO, "tiering was turned off; deleting the remote records");

@@ -225,8 +225,7 @@ static struct impact_undo fetch_undo(struct admin *a, struct slice topic)
         rc = kclient_call_within(conn, FACT_PATIENCE.limits, KP_API_DESCRIBE_HISTORY, -1, &q, &r, &a->arena,
                                  &a->err);
     if (rc == 0 && r.error_code == KE_NONE)
-        return (struct impact_undo){
-            .ms = r.undo_ms, .tiered = r.is_tiered, .copy = r.is_copy, .mirrored = r.was_mirrored};
+        return (struct impact_undo){.ms = r.undo_ms, .tiered = r.is_tiered, .copy = r.is_copy};
     bool lacks = rc == ERR_UNSUPPORTED || (rc == 0 && r.error_code == KE_UNSUPPORTED_VERSION);
     return (struct impact_undo){.ms = lacks ? 0 : IMPACT_UNKNOWN};
 }

@@ -7,6 +7,7 @@
 #include "core/protocol/kraft_tags.h"
 #include "core/server/active/controller_node_priv.h"
 #include "core/server/active/controller_liveness_check.h"
+#include "core/metadata/release.h"
 
 CONTROLLER_API_DECIDE(broker_heartbeat, controller_broker_heartbeat)
 CONTROLLER_API_FAIL(broker_heartbeat)
@@ -26,6 +27,19 @@ static void reply(struct controller_op *op)
     REQUEST_REPLY(op->rq, broker_heartbeat_response, op->out);
 }
 
+// A broker of an unsupported release still serves, and this controller could not reach it before its start.
+// To fence such brokers would take their partitions offline, so it is the controller that stops.
+static void stop_beside_unsupported(struct controller_node *cn, const struct kp_broker_heartbeat_request *in)
+{
+    const struct image *image = controller_node_image(cn);
+    const struct image_broker *b = image ? image_broker(image, in->broker_id) : NULL;
+    if (b && !b->fenced && b->epoch == in->broker_epoch && release_is_unsupported(release_of_broker(b)) &&
+        quorum_leader(cn->quorum) == cn->opts.controller->id)
+        node_stop(cn->opts.node,
+                  "broker %d runs Kraft %s, and this release cannot run beside it: " RELEASE_UPGRADE_ADVICE,
+                  b->id, release_name(release_of_broker(b)));
+}
+
 // Most change nothing and come all the time: an old leader may answer one that its successor would refuse.
 static const struct controller_op_type op_type = {"broker_heartbeat", decide, fail, reply, true};
 
@@ -35,6 +49,7 @@ void api_broker_heartbeat(struct request *rq)
     struct controller_node *cn = rq->listener->controller_node;
     if (!in)
         return;
+    stop_beside_unsupported(cn, in);
     // It may have to wait for a slow disk, with the tick before it that looks for silent brokers.
     controller_session_touch(&cn->sessions, in->broker_id, in->broker_epoch, node_now(cn->opts.loop));
     controller_liveness_check_excuse(cn, in->broker_id);

@@ -49,15 +49,15 @@ static void refuse(struct controller_op *op, enum kafka_error error, const char 
     }
 }
 
-// The gate sees only registered nodes, and no voter may be overlooked.
+// Every voter must be known to run Kraft.
 static int check_registered(struct controller_op *op, const struct image *image, struct errmsg *why)
 {
     struct quorum_description *d = mem_alloc(sizeof *d);
     quorum_describe(op->node->quorum, d);
-    int err = release_cluster_can(image, CAPABILITY_DYNAMIC_QUORUM, why) ? 0 : ERR_UNSUPPORTED;
+    int err = 0;
     for (uint32_t i = 0; err == 0 && i < d->members_count; i++) {
         const struct image_controller *c = image_controller(image, d->members[i].voter.id);
-        if (!c || release_of(c->features, c->features_count) == RELEASE_STOCK)
+        if (!c || release_of_controller(c) == RELEASE_STOCK)
             err = err_set(why, ERR_AGAIN, "Controller %d has not registered as a Kraft node.",
                           d->members[i].voter.id);
     }

@@ -9,7 +9,7 @@ CONTROLLER_API_DECIDE(try_access_changes, controller_try_access_changes)
 CONTROLLER_API_FAIL(try_access_changes)
 CONTROLLER_API(try_access_changes)
 
-// A controller of Apache Kafka or of an older release refuses the Envelope. The client then does without.
+// A controller of Apache Kafka refuses the Envelope. The client then does without.
 static void forwarded(struct request *rq, int16_t error, struct slice answer, void *data)
 {
     if (!slice_is_null(answer)) {

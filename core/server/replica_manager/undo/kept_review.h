@@ -69,7 +69,7 @@ struct review {
     const struct image *applied; // NULL before the first
     log_offset retired;          // the lists have the logs of all deletions up to this one
     bool is_complete;            // all directories are listed
-    bool is_upgraded;            // all nodes know of expiry and worth
+    bool can_report;             // no controller of Kafka would refuse to hear of expiry and worth
     bool tells_worth;            // the history has many deletions
     struct strbuf due;           // of struct kept_report
     struct arena arena;

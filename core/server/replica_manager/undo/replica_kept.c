@@ -239,8 +239,8 @@ static void begin_review(struct review *r, struct replica_manager *m)
     for (const struct hmap_slot *slot; (slot = hmap_next(&changed, &at)) != NULL;)
         (void)hmap_put_u64(&k->open_events, slot->key.u64, k);
     hmap_fini(&changed);
-    r->is_upgraded = r->applied && release_cluster_can(r->applied, CAPABILITY_LINKED_REBUILDS, NULL);
-    r->tells_worth &= r->is_upgraded;
+    r->can_report = r->applied && !cluster_runs_kafka(r->applied);
+    r->tells_worth &= r->can_report;
     r->retired = replica_retired_up_to(m);
     if (r->applied && (node_clock(m->env->node) >= k->next_scan || (r->tells_worth && !k->told_worth)))
         open_all_events(r);
@@ -283,7 +283,7 @@ static void review_logs(struct review *r, const struct image *latest, log_offset
             } else if (e.type == EVENT_RECORDS_REMOVED && e.state == EVENT_KEPT) {
                 if (log->has_log) // the rebuilt log of an undo that has failed
                     (void)kept_log_strip(d, &name);
-                if (r->is_upgraded && (has_changed || all_expire))
+                if (r->can_report && (has_changed || all_expire))
                     kept_expiry_run(r, &e, dir, log);
             }
         }

@@ -133,8 +133,7 @@ void replica_removed_applying(const struct broker_env *env, const struct image *
     struct config_chain chain =
         image_configs(image, env->settings->config, env->settings->id, CONFIG_RESOURCE_BROKER, SLICE_NULL);
     int64_t undo_ms = cluster_undo_ms(image, config_resolve_text(&chain, CONFIG_KIND_BROKER, UNDO_TIME_KEY));
-    atomic_store(&r->undo_ms,
-                 undo_ms > 0 && release_cluster_can(image, CAPABILITY_HISTORY, NULL) ? undo_ms : 0);
+    atomic_store(&r->undo_ms, undo_ms > 0 && !cluster_runs_kafka(image) ? undo_ms : 0);
     r->had_removals = r->known_count > 0;
     mutex_lock(&r->lock);
     const struct image *before = r->image;
@@ -216,8 +215,8 @@ static bool is_open(const struct removals *all, const struct event *e, partition
     return removed_ranges_are_open(&ranges);
 }
 
-// An older controller would never store the range. A replica may also become able to report it without a new
-// image, so the task is woken here too.
+// A controller of Kafka would never store the range. A replica may also become able to report it without a
+// new image, so the task is woken here too.
 bool replica_removed_awaits_range_locked(const struct partition *p)
 {
     MUST_HOLD(&p->lock);

@@ -3,7 +3,7 @@
 //
 // What is due follows from the image, so a report that fails is simply found again. Only the progress of an
 // undo is kept here: the broker goes through the partitions once for each attempt, first those that it leads,
-// after it has reported what has expired. A cluster with an older node copies each rebuilt log, so there it
+// after it has reported what has expired. Once it has to copy a rebuilt log, it
 // skips the partitions for which another broker has offered a whole one.
 #include "core/server/upkeep/undo/removal_work.h"
 
@@ -404,8 +404,6 @@ static const struct event *find_undo(struct removal_work *w, const struct remova
     *s = (struct rebuild){.event = oldest != NULL ? oldest->id : -1,
                           .attempt = oldest != NULL ? removal_attempt(all->image, oldest) : -1,
                           .began = node_clock(w->manager->env->node)};
-    if (oldest != NULL && !release_cluster_can(all->image, CAPABILITY_LINKED_REBUILDS, NULL))
-        s->method = REBUILD_RENUMBERING;
     return oldest;
 }
 

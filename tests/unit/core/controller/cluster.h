@@ -153,6 +153,30 @@ cluster_registration(struct cluster *k, broker_id id, uint64_t incarnation, cons
     return in;
 }
 
+// Stores the registration, unfenced, as a controller of an earlier release or of Kafka has left it.
+static inline void cluster_store_registration(struct cluster *k,
+                                              const struct kp_broker_registration_request *in)
+{
+    struct controller *c = cluster_op(k);
+    struct kp_register_broker_record *r =
+        &record_list_add(&k->records, METADATA_REGISTER_BROKER, 3)->body.register_broker;
+    r->broker_id = in->broker_id;
+    r->incarnation_id = in->incarnation_id;
+    r->broker_epoch = c->next_offset;
+    r->rack = in->rack;
+    r->fenced = false;
+    r->log_dirs = in->log_dirs;
+    r->log_dirs_count = in->log_dirs_count;
+    r->features = arena_zalloc(&k->arena, (size_t)in->features_count * sizeof *r->features);
+    r->features_count = in->features_count;
+    for (int32_t i = 0; i < in->features_count; i++) {
+        r->features[i].name = in->features[i].name;
+        r->features[i].min_supported_version = in->features[i].min_supported_version;
+        r->features[i].max_supported_version = in->features[i].max_supported_version;
+    }
+    cluster_commit(k);
+}
+
 static inline enum kafka_error cluster_register(struct cluster *k,
                                                 const struct kp_broker_registration_request *in)
 {

@@ -114,31 +114,12 @@ static void a_change_that_exceeds_one_batch_is_refused_whole(void **state)
     cluster_fini(&k);
 }
 
-static void no_acl_is_created_while_a_broker_cannot_enforce_it(void **state)
-{
-    struct cluster k;
-    cluster_init(&k);
-    (void)cluster_op(&k);
-    struct kp_register_broker_record_broker_feature release = {.name = SLICE_LIT(FEATURE_RELEASE),
-                                                               .max_supported_version = RELEASE_FIRST};
-    struct kp_register_broker_record *r =
-        &record_list_add(&k.records, METADATA_REGISTER_BROKER, 0)->body.register_broker;
-    r->features = &release;
-    r->features_count = 1;
-    cluster_commit(&k);
-    creation acl = read_topic("t", ACL_LITERAL);
-    assert_int_equal(create(&k, &acl, 1), KE_UNSUPPORTED_VERSION);
-    assert_int_equal(k.records.count, 0);
-    cluster_fini(&k);
-}
-
 TEST_GROUP("acls")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_acl_is_stored_once_and_removed_once),
         cmocka_unit_test(invalid_acls_are_refused),
         cmocka_unit_test(a_change_that_exceeds_one_batch_is_refused_whole),
-        cmocka_unit_test(no_acl_is_created_while_a_broker_cannot_enforce_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

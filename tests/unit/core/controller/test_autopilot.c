@@ -49,10 +49,10 @@ static void begin_healing(struct flight *f)
     assert_true(image_reassigning_count(f->k.img) > 0);
 }
 
-static void register_older_broker(struct flight *f, broker_id id)
+static void register_kafka_broker(struct flight *f, broker_id id)
 {
     struct kp_broker_registration_request *old = cluster_registration(&f->k, id, 100 + (uint64_t)id, NULL);
-    old->features[old->features_count - 1].max_supported_version = RELEASE_REPAIR;
+    old->features[old->features_count - 1].max_supported_version = RELEASE_STOCK;
     assert_int_equal(cluster_register(&f->k, old), KE_NONE);
 }
 
@@ -327,11 +327,11 @@ static void healing_names_the_size_that_it_waits_for(void **state)
     assert_int_equal(flight_waits(f, "unmeasured", false), 1);
 }
 
-static void no_mode_is_suggested_while_an_older_node_would_refuse_it(void **state)
+static void no_mode_is_suggested_while_a_kafka_node_would_refuse_it(void **state)
 {
     struct flight *f = *state;
     flight_begin(f, AUTOPILOT_ADVISE, 4, 0, 12, 3);
-    register_older_broker(f, 5);
+    register_kafka_broker(f, 5);
     cluster_gone(&f->k, 4);
     fly(f, 2 * TIMEOUT);
     assert_int_equal(flight_waits(f, "upgrade", false), 1);
@@ -373,11 +373,11 @@ static void without_a_mode_it_only_advises(void **state)
     assert_int_equal(flight_waits(f, "mode", false), 1);
 }
 
-static void an_older_node_closes_the_gate(void **state)
+static void a_kafka_node_closes_the_gate(void **state)
 {
     struct flight *f = *state;
     flight_begin(f, AUTOPILOT_HEAL, 4, 0, 12, 3);
-    register_older_broker(f, 5);
+    register_kafka_broker(f, 5);
     assert_int_equal(flight_alter(f, AUTOPILOT_SET_MODE, AUTOPILOT_BALANCE), KE_POLICY_VIOLATION);
     cluster_gone(&f->k, 4);
     fly(f, 2 * TIMEOUT);
@@ -813,11 +813,11 @@ static void an_old_copy_outlives_a_gap_until_the_loss_is_confirmed(void **state)
     assert_int_equal(fate(f, 0), GOES);
 }
 
-static void no_old_copy_goes_beside_an_older_node(void **state)
+static void no_old_copy_goes_beside_a_kafka_node(void **state)
 {
     struct flight *f = *state;
     flight_begin(f, AUTOPILOT_HEAL, 3, 0, 1, 3);
-    register_older_broker(f, 4);
+    register_kafka_broker(f, 4);
     fly(f, 20);
     assert_int_equal(fate(f, 0), STAYS);
     flight_add_broker(f, 4, 0);
@@ -825,27 +825,11 @@ static void no_old_copy_goes_beside_an_older_node(void **state)
     assert_int_equal(fate(f, 0), GOES);
 }
 
-// It does not know the mark of a stray that must stay.
-static void no_old_copy_goes_from_a_broker_of_release_0_3(void **state)
-{
-    struct flight *f = *state;
-    flight_begin(f, AUTOPILOT_HEAL, 3, 0, 1, 3);
-    cluster_gone(&f->k, 1);
-    struct kp_broker_registration_request *old = cluster_registration(&f->k, 1, 900, NULL);
-    old->features[old->features_count - 1].max_supported_version = RELEASE_HAND_OVER;
-    assert_int_equal(cluster_register(&f->k, old), KE_NONE);
-    flight_revive(f, 1);
-    fly(f, MINUTE);
-    assert_whole(f, 3);
-    assert_int_equal(fate(f, topic_partition(flight_topic(f), 0)->epoch), STAYS);
-}
-
-// A controller of 0.3.0 goes by it after a rollback.
 static void the_time_of_known_elections_restarts_with_an_upgrade(void **state)
 {
     struct flight *f = *state;
     flight_begin(f, AUTOPILOT_HEAL, 3, 0, 1, 3);
-    register_older_broker(f, 4);
+    register_kafka_broker(f, 4);
     controller_activate(cluster_op(&f->k), NULL, 0, &f->k.records);
     cluster_commit(&f->k);
     assert_int_equal(autopilot_number(f->k.img, "since"), -1);
@@ -947,11 +931,11 @@ TEST_GROUP("autopilot")
         flight_test(a_broker_that_is_alone_in_a_small_rack_is_replaced),
         flight_test(an_absent_rack_does_not_block_what_could_not_heal_anyway),
         flight_test(healing_names_the_size_that_it_waits_for),
-        flight_test(no_mode_is_suggested_while_an_older_node_would_refuse_it),
+        flight_test(no_mode_is_suggested_while_a_kafka_node_would_refuse_it),
         flight_test(healing_never_narrows_the_racks),
         flight_test(over_a_third_of_the_brokers_hold_everything),
         flight_test(without_a_mode_it_only_advises),
-        flight_test(an_older_node_closes_the_gate),
+        flight_test(a_kafka_node_closes_the_gate),
         flight_test(an_operators_plan_wins_and_a_cancel_pauses),
         flight_test(a_fourth_broker_is_filled_with_the_fewest_copies),
         flight_test(filling_names_the_rest_and_goes_on_when_it_ends),
@@ -979,8 +963,7 @@ TEST_GROUP("autopilot")
         flight_test(an_old_copy_is_compared_after_an_election_by_another_release),
         flight_test(an_old_copy_outlives_a_truncation_that_no_election_explains),
         flight_test(an_old_copy_outlives_a_gap_until_the_loss_is_confirmed),
-        flight_test(no_old_copy_goes_beside_an_older_node),
-        flight_test(no_old_copy_goes_from_a_broker_of_release_0_3),
+        flight_test(no_old_copy_goes_beside_a_kafka_node),
         flight_test(the_time_of_known_elections_restarts_with_an_upgrade),
         flight_test(no_old_copy_goes_while_the_cleanup_is_paused),
         flight_test(only_old_copies_of_the_last_deleted_topics_go),

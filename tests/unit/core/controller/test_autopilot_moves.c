@@ -98,10 +98,10 @@ static void keep_words(struct flight *f, enum private_kind kind, int count)
 }
 
 // It stays fenced, and holds nothing.
-static void register_older_broker(struct flight *f)
+static void register_kafka_broker(struct flight *f)
 {
     struct kp_broker_registration_request *in = cluster_registration(&f->k, NODES - 1, 800, NULL);
-    in->features[in->features_count - 1].max_supported_version = RELEASE_0_6;
+    in->features[in->features_count - 1].max_supported_version = RELEASE_STOCK;
     assert_int_equal(cluster_register(&f->k, in), KE_NONE);
 }
 
@@ -109,7 +109,7 @@ static void register_older_broker(struct flight *f)
 static void finish_plan_as_release_0_3(struct flight *f)
 {
     struct slice key = SLICE_LIT(FOLLOWER_REPLICAS);
-    register_older_broker(f);
+    register_kafka_broker(f);
     fly(f, 1);
     assert_true(image_config_value(f->k.img, CONFIG_RESOURCE_TOPIC, SLICE_LIT("t"), key).len > 0);
     keep_words(f, PRIVATE_PLAN, 10);
@@ -164,18 +164,16 @@ static void a_return_gives_its_companion_time_under_the_next_controller_too(void
     assert_int_equal(replicas_on(f, 6), 0);
 }
 
-static void no_absence_is_stored_beside_an_older_node(void **state)
+static void no_absence_is_stored_beside_a_kafka_node(void **state)
 {
     struct flight *f = *state;
     flight_begin(f, AUTOPILOT_HEAL, 4, 0, 4, 3);
     cluster_gone(&f->k, 4);
     fly(f, MINUTE);
     assert_int_equal(private_state_section(f->k.img, PRIVATE_ABSENT)->entries_count, 1);
-    register_at(f, 5, RELEASE_HAND_OVER, uuid_number(5005));
+    register_at(f, 5, RELEASE_STOCK, uuid_number(5005));
     fly(f, MINUTE);
     assert_int_equal(private_state_section(f->k.img, PRIVATE_ABSENT)->entries_count, 0);
-    fly(f, TIMEOUT);
-    assert_int_equal(replicas_on(f, 4), 0);
 }
 
 static void time_under_a_hold_does_not_count(void **state)
@@ -279,7 +277,7 @@ static void the_notes_of_a_deleted_topic_go(void **state)
     }
 }
 
-static void a_replacement_that_an_older_controller_finishes_is_given_back(void **state)
+static void a_replacement_that_a_kafka_controller_finishes_is_given_back(void **state)
 {
     struct flight *f = *state;
     begin_on(f, AUTOPILOT_HEAL, 4, 0, 1, ON(1, 2, 3));
@@ -369,7 +367,7 @@ static void heal_under_a_lower_throttle(struct flight *f, bool beside_older_brok
     assert_int_equal(replicas_on(f, 4), 1);
     assert_true(flight_says(f, "holds its copies to 1.0 MB/s"));
     if (beside_older_broker)
-        register_older_broker(f);
+        register_kafka_broker(f);
     fly(f, 1);
     assert_int_equal(throttle_rate_is_autopilots(f->k.img, 1, "leader.replication.throttled.rate"),
                      beside_older_broker);
@@ -386,7 +384,7 @@ static void a_lower_throttle_of_an_operator_wins_and_stays(void **state)
     heal_under_a_lower_throttle(*state, false);
 }
 
-static void a_lower_throttle_wins_and_stays_beside_an_older_broker(void **state)
+static void a_lower_throttle_wins_and_stays_beside_a_kafka_broker(void **state)
 {
     heal_under_a_lower_throttle(*state, true);
 }
@@ -590,18 +588,6 @@ static void a_rollback_during_healing_in_an_unthrottled_plan_leaves_no_throttle(
     finish_plan_as_release_0_3(f);
 }
 
-static void beside_an_older_node_healing_waits_for_the_plan_and_says_so(void **state)
-{
-    struct flight *f = *state;
-    begin_on(f, AUTOPILOT_HEAL, 4, 0, 2, ON(1, 2, 3));
-    register_at(f, 5, RELEASE_HAND_OVER, uuid_number(5005));
-    assert_int_equal(start_plan(f, "mine", 1, ON(1, 4, 3), 0), KE_NONE);
-    assert_int_equal(flight_steer(f, MOVE_PLAN_PAUSE), KE_NONE);
-    cluster_gone(&f->k, 3);
-    fly(f, 2 * TIMEOUT);
-    assert_int_equal(flight_waits(f, "operator", true), 1);
-}
-
 static void a_lost_replica_is_replaced_inside_a_move_that_cannot_advance(void **state)
 {
     struct flight *f = *state;
@@ -772,7 +758,7 @@ static void no_renewal_starts_after_a_node_was_rolled_back(void **state)
     register_at(f, 3, RELEASE_CURRENT, uuid_number(7000));
     fly(f, TIMEOUT + 25);
     cluster_gone(&f->k, 3);
-    register_at(f, 3, RELEASE_HAND_OVER, uuid_number(7000));
+    register_at(f, 3, RELEASE_STOCK, uuid_number(7000));
     fly(f, 10 * MINUTE);
     assert_int_equal(image_set_count(f->k.img, IMAGE_SET_ISR, 3), MOVE_PLAN_CONCURRENCY);
 }
@@ -827,7 +813,7 @@ TEST_GROUP("autopilot_moves")
         flight_test(absence_adds_up_under_changing_controllers),
         flight_test(a_return_ends_the_absence_for_the_next_controller_too),
         flight_test(a_return_gives_its_companion_time_under_the_next_controller_too),
-        flight_test(no_absence_is_stored_beside_an_older_node),
+        flight_test(no_absence_is_stored_beside_a_kafka_node),
         flight_test(time_under_a_hold_does_not_count),
         flight_test(brokers_that_left_together_get_time_to_return_together),
         flight_test(a_broker_gets_back_what_was_taken_in_the_old_order),
@@ -839,7 +825,7 @@ TEST_GROUP("autopilot_moves")
         flight_test(a_chosen_placement_is_only_advised_against),
         flight_test(a_computed_plan_chooses_nothing),
         flight_test(a_lower_throttle_of_an_operator_wins_and_stays),
-        flight_test(a_lower_throttle_wins_and_stays_beside_an_older_broker),
+        flight_test(a_lower_throttle_wins_and_stays_beside_a_kafka_broker),
         flight_test(any_move_is_stalled_only_while_no_copy_to_its_broker_gains),
         flight_test(healing_runs_beside_a_paused_plan_which_then_reaches_its_goal),
         flight_test(a_pending_move_whose_lost_replica_was_replaced_needs_no_other_broker),
@@ -849,7 +835,6 @@ TEST_GROUP("autopilot_moves")
         flight_test(running_and_pending_moves_to_a_lost_broker_get_a_new_target),
         flight_test(an_operators_plan_leaves_healing_of_other_partitions_running),
         flight_test(a_rollback_during_healing_in_an_unthrottled_plan_leaves_no_throttle),
-        flight_test(beside_an_older_node_healing_waits_for_the_plan_and_says_so),
         flight_test(a_last_copy_overtakes_the_round),
         flight_test(a_long_copy_goes_on_under_the_next_controller),
         flight_test(stalled_copies_give_up_their_slots_back_off_and_block),
@@ -862,7 +847,7 @@ TEST_GROUP("autopilot_moves")
         flight_test(a_disk_that_other_files_fill_keeps_its_replicas_until_it_is_brimful),
         flight_test(a_replica_that_an_operator_has_moved_leaves_only_an_urgent_disk),
         flight_test(a_lost_replica_is_replaced_inside_a_move_that_cannot_advance),
-        flight_test(a_replacement_that_an_older_controller_finishes_is_given_back),
+        flight_test(a_replacement_that_a_kafka_controller_finishes_is_given_back),
         flight_test(a_cancelled_plan_leaves_the_marks_of_brokers_as_they_were),
         flight_test(a_broker_that_a_cancelled_plan_leaves_replicas_on_is_not_emptied),
         flight_test(a_cancelled_plan_leaves_choices_and_homes_as_they_were),

@@ -241,7 +241,7 @@ static void a_broker_that_cannot_answer_is_not_waited_for(void **state)
 {
     all_die();
     struct kp_broker_registration_request *old = cluster_registration(k, 1, 77, NULL);
-    old->features[old->features_count - 1].max_supported_version = RELEASE_TRANSACTIONS;
+    old->features[old->features_count - 1].max_supported_version = RELEASE_STOCK;
     join(old);
     restart(2, 3);
     answer(2, (struct log){.end = 100});

@@ -357,25 +357,6 @@ static void the_quorums_own_feature_is_left_to_the_quorum(void **state)
     assert_int_equal(update(k, "kraft.version", 0, 2).error_code, KE_INVALID_UPDATE_VERSION);
 }
 
-static void a_static_quorum_becomes_dynamic_only_without_older_releases(void **state)
-{
-    struct cluster *k = *state;
-    k->c.kraft_version = 0;
-    assert_int_equal(update(k, "kraft.version", 1, 1).error_code, KE_NONE);
-    assert_int_equal(k->records.count, 0);
-    struct kp_controller_registration_request_feature older[] = {
-        {.name = SLICE_LIT("kraft.version"), .max_supported_version = 1},
-        {.name = SLICE_LIT(FEATURE_RELEASE), .max_supported_version = RELEASE_TRANSACTIONS}};
-    struct kp_controller_registration_request in = {
-        .controller_id = 7, .incarnation_id = uuid_number(7), .features = older, .features_count = 2};
-    struct kp_controller_registration_response out;
-    controller_register_controller(cluster_op(k), &in, &out, &k->records);
-    cluster_commit(k);
-    struct kp_update_features_response refused = update(k, "kraft.version", 1, 1);
-    assert_int_equal(refused.error_code, KE_INVALID_UPDATE_VERSION);
-    assert_memory_equal(refused.error_message.data, "Controller 7 runs an older", 26);
-}
-
 static void an_upgrade_to_a_release_keeps_a_higher_share_version(void **state)
 {
     struct cluster *k = *state;
@@ -496,7 +477,6 @@ TEST_GROUP("configs")
         T(going_down_has_to_be_asked_for_and_may_lose_nothing),
         T(a_level_needs_every_node_and_its_metadata_version),
         T(the_quorums_own_feature_is_left_to_the_quorum),
-        T(a_static_quorum_becomes_dynamic_only_without_older_releases),
         T(an_upgrade_to_a_release_keeps_a_higher_share_version),
         T(one_bad_update_stops_all),
         cmocka_unit_test(the_formatted_checkpoint_becomes_the_first_batch),

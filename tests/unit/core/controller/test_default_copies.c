@@ -159,7 +159,7 @@ static void the_mark_takes_no_record_and_outlasts_a_snapshot(void **state)
 static void beside_an_older_node_the_mark_outlasts_a_snapshot_of_that_node(void **state)
 {
     struct cluster *k = &((struct flight *)*state)->k;
-    start_with(k, 1, FEATURE_RELEASE, RELEASE_0_7);
+    start_with(k, 1, FEATURE_RELEASE, RELEASE_PREVIOUS);
     assert_int_equal(cluster_create(k, "t", 1, -1), KE_NONE);
     load_own_snapshot(k, false);
     assert_true(follows(k, "t"));
@@ -360,7 +360,7 @@ static void an_older_broker_ends_the_rule_and_the_elr_before_it_leads(void **sta
     cluster_create_on(k, "t", (int32_t[]){1, 2, 3}, 3);
     assert_int_equal(set_isr(k, "t", ON(1)), KE_NONE);
     assert_int_equal(cluster_part(k, "t", 0)->elr_count, 2);
-    start_with(k, 4, FEATURE_RELEASE, RELEASE_0_7);
+    start_with(k, 4, FEATURE_RELEASE, RELEASE_PREVIOUS);
     assert_int_equal(minimum_of(k, "t"), 1);
     assert_int_equal(cluster_part(k, "t", 0)->elr_count, 0);
     start_with(k, 4, FEATURE_RELEASE, RELEASE_CURRENT);

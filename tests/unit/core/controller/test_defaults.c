@@ -30,7 +30,7 @@ static void boot(struct cluster *k, broker_id id, const char *line, enum machine
     struct kp_broker_registration_request *in =
         cluster_registration(k, id, 1000 + (uint64_t)image_offset(k->img), NULL);
     if (machine == OLD_RELEASE)
-        in->features[in->features_count - 1].max_supported_version = RELEASE_0_5;
+        in->features[in->features_count - 1].max_supported_version = 6; // 0.5.0
     if (machine == NEW_DISK)
         in->log_dirs[0] = uuid_number(9000 + (uint64_t)id);
     void *features = arena_zalloc(&k->arena, ((size_t)in->features_count + 1) * sizeof *in->features);
@@ -38,6 +38,10 @@ static void boot(struct cluster *k, broker_id id, const char *line, enum machine
     if (line)
         in->features[in->features_count++].name =
             slice_str(arena_printf(&k->arena, FEATURE_DEFAULT "%s", line));
+    if (machine == OLD_RELEASE) {
+        cluster_store_registration(k, in);
+        return;
+    }
     assert_int_equal(cluster_register(k, in), KE_NONE);
     (void)cluster_beat(k, id, false, false);
 }
@@ -201,15 +205,6 @@ static void an_upgrade_keeps_each_brokers_value_and_no_move_shortens_one(void **
     assert_null(obstacle(k, 2));
 }
 
-static void files_that_changed_during_a_downgrade_apply_after_it(void **state)
-{
-    struct cluster *k = pair(state, DAY, DAY, SAME_DISK);
-    boot(k, 1, MONTH, OLD_RELEASE);
-    boot(k, 2, MONTH, OLD_RELEASE);
-    boot(k, 1, MONTH, SAME_DISK);
-    assert_int_equal(days_on(k, 1), 30);
-}
-
 static const char *flush_count_on(struct cluster *k, broker_id id)
 {
     const struct topic_default *d = topic_default_named(SLICE_LIT("log.flush.interval.messages"));
@@ -343,7 +338,6 @@ TEST_GROUP("defaults")
         T(a_lost_line_does_not_win_by_staying_last),
         T(a_broker_that_joins_during_an_upgrade_follows_the_old_ones),
         T(an_upgrade_keeps_each_brokers_value_and_no_move_shortens_one),
-        T(files_that_changed_during_a_downgrade_apply_after_it),
         T(a_never_that_0_7_has_not_stored_holds_and_becomes_the_default),
         T(an_upgrade_keeps_the_never_of_one_file_and_no_move_syncs_less),
         T(a_never_that_has_left_the_files_under_0_7_ends_with_the_upgrade),

@@ -24,7 +24,6 @@
 struct machine {
     int32_t in_ms, out_ms;                 // added to the copies to it and from it
     int32_t percent;                       // of a second that slow copies to it fill; 0: all of it
-    bool is_old;                           // it runs release 0.6.0
     struct kp_pace_report_backlog backlog; // under each leader
     int32_t backlog_s;                     // its age
     int32_t distance_ms;
@@ -86,7 +85,7 @@ static struct kp_pace_report_replica row_of(broker_id leader, broker_id follower
                                            .quick = PARTITIONS * !wait_is_outlier(wait, 0, distance),
                                            .wait_ms = wait,
                                            .slow_wait_ms = wait,
-                                           .held_percent = machines[leader].is_old ? -1 : percent,
+                                           .held_percent = percent,
                                            .distance_ms = distance};
 }
 
@@ -98,7 +97,7 @@ static void report(broker_id id)
     struct kp_pace_report_backlog backlogs[BROKERS_MAX];
     r.replicas = rows;
     r.backlogs = backlogs;
-    r.lag_limit_ms = machines[id].is_old ? 0 : LAG_LIMIT_MS;
+    r.lag_limit_ms = LAG_LIMIT_MS;
     for (broker_id follower = 1; follower <= brokers && !broker_is_demoted(k.img, id); follower++) {
         if (follower == id || machines[id].leads_nothing)
             continue;
@@ -106,7 +105,7 @@ static void report(broker_id id)
         backlogs[r.backlogs_count] = machines[follower].backlog;
         backlogs[r.backlogs_count].broker_id = follower;
         backlogs[r.backlogs_count].age_s = machines[follower].backlog_s;
-        r.backlogs_count += machines[follower].backlog.bytes > 0 && !machines[id].is_old;
+        r.backlogs_count += machines[follower].backlog.bytes > 0;
     }
     kp_tag_add_pace(&tags, &r, k.c.arena);
     (void)demotions_note_heartbeat(&k.c, session_of(id), &tags);
@@ -388,14 +387,6 @@ static void the_step_follows_the_share_of_time_and_not_the_longest_wait(void **s
     }
 }
 
-static void leaders_that_tell_no_share_still_get_a_slow_follower_out_of_their_isrs(void **state)
-{
-    start(3);
-    machines[2].is_old = machines[3].is_old = true;
-    machines[1].in_ms = 100;
-    assert_int_equal(seconds_until(1, DEMOTION_SLOW), 6);
-}
-
 static void the_first_step_asks_for_a_hand_over_and_ends_with_its_cause(void **state)
 {
     start(3);
@@ -503,9 +494,6 @@ static void the_backlog_tells_how_long_writes_would_stop(void **state)
     machines[1].backlog.write_rate = MB;
     (void)pass(1);
     assert_int_equal(b->stop_ms / 1000, 62);
-    machines[2].is_old = true;
-    (void)pass(1);
-    assert_false(b->is_whole);
 }
 
 static void a_backlog_that_is_not_copied_becomes_critical_with_its_age(void **state)
@@ -574,8 +562,6 @@ TEST_GROUP("demotion")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(a_broker_keeps_its_mark_until_it_has_copied_what_the_second_step_cost,
-                                  stop),
-        cmocka_unit_test_teardown(leaders_that_tell_no_share_still_get_a_slow_follower_out_of_their_isrs,
                                   stop),
         cmocka_unit_test(the_step_follows_the_share_of_time_and_not_the_longest_wait),
         cmocka_unit_test_teardown(the_first_step_asks_for_a_hand_over_and_ends_with_its_cause, stop),

@@ -13,6 +13,9 @@
 #include "core/protocol/gen/update_features_response.h"
 #include "tests/unit/core/controller/cluster.h"
 #include "tests/unit/test_group.h"
+#include "core/protocol/kraft_tags.h"
+#include "core/protocol/gen/controller_registration_request.h"
+#include "core/protocol/gen/controller_registration_response.h"
 
 static int start(void **state)
 {
@@ -254,27 +257,56 @@ static struct kp_broker_registration_request *first_release(struct cluster *k, b
     return in;
 }
 
-static void an_old_broker_closes_the_gate_while_it_is_stopped_too(void **state)
+static struct kp_broker_registration_request *of_release(struct cluster *k, broker_id id, int16_t level)
 {
-    struct cluster *k = *state;
-    join(k, first_release(k, 4));
-    cluster_gone(k, 4);
-    struct kp_create_topics_response_creatable_topic_result r =
-        cluster_create_with(k, cluster_topic(k, "a", 1, 2));
-    assert_int_equal(r.error_code, KE_INVALID_REPLICATION_FACTOR);
-    assert_memory_equal(r.error_message.data, "Broker 4 runs an older", 22);
-    assert_int_equal(cluster_create(k, "__consumer_offsets", 1, 1), KE_POLICY_VIOLATION);
-    assert_int_equal(enable(k, "group.version"), KE_INVALID_UPDATE_VERSION);
-    assert_int_equal(cluster_create(k, "__transaction_state", 1, 1), KE_POLICY_VIOLATION);
-    assert_int_equal(enable(k, "transaction.version"), KE_INVALID_UPDATE_VERSION);
-    assert_int_equal(cluster_create(k, "single", 1, 1), KE_NONE);
-    join(k, new_process(k, 4));
-    assert_int_equal(cluster_create(k, "a", 1, 2), KE_NONE);
-    assert_int_equal(enable(k, "group.version"), KE_NONE);
-    assert_int_equal(enable(k, "transaction.version"), KE_NONE);
+    struct kp_broker_registration_request *in =
+        level == RELEASE_FIRST ? first_release(k, id) : new_process(k, id);
+    if (level != RELEASE_FIRST)
+        in->features[in->features_count - 1].max_supported_version = level;
+    return in;
 }
 
-static void a_stock_broker_with_the_same_ranges_leaves_the_gate_open(void **state)
+static void a_broker_of_the_previous_release_closes_the_gate_while_it_is_stopped_too(void **state)
+{
+    struct cluster *k = *state;
+    join(k, of_release(k, 4, RELEASE_PREVIOUS));
+    cluster_gone(k, 4);
+    assert_false(cluster_is_upgraded(k->img));
+    assert_false(cluster_runs_kafka(k->img));
+    join(k, new_process(k, 4));
+    assert_true(cluster_is_upgraded(k->img));
+}
+
+static void an_unsupported_release_closes_no_gate_and_cannot_return(void **state)
+{
+    struct cluster *k = *state;
+    for (int16_t level = RELEASE_FIRST; release_is_unsupported(level); level++) {
+        cluster_store_registration(k, of_release(k, 4, level));
+        assert_true(cluster_is_upgraded(k->img));
+        assert_int_equal(cluster_beat(k, 4, false, false).error_code, KE_STALE_BROKER_EPOCH);
+        struct kp_broker_registration_response out;
+        controller_register_broker(cluster_op(k), of_release(k, 4, level), 4, &out, &k->records);
+        assert_int_equal(out.error_code, KE_UNSUPPORTED_VERSION);
+        assert_false(kp_tag_has(&out.unknown_tags, KP_TAG_ID_TAKEN));
+        assert_int_equal(k->records.count, 0);
+    }
+}
+
+static void a_controller_of_an_unsupported_release_is_not_registered(void **state)
+{
+    struct cluster *k = *state;
+    struct kp_controller_registration_request_feature release = {
+        .name = SLICE_LIT(FEATURE_RELEASE), .max_supported_version = RELEASE_PREVIOUS - 1};
+    struct kp_controller_registration_request in = {
+        .controller_id = 9, .incarnation_id = uuid_number(9), .features = &release, .features_count = 1};
+    struct kp_controller_registration_response out;
+    controller_register_controller(cluster_op(k), &in, &out, &k->records);
+    assert_int_equal(out.error_code, KE_UNSUPPORTED_VERSION);
+    assert_true(kp_tag_has(&out.unknown_tags, KP_TAG_NOT_REGISTERED));
+    assert_int_equal(k->records.count, 0);
+}
+
+static void a_stock_broker_with_the_same_ranges_is_known_as_kafka(void **state)
 {
     struct cluster *k = *state;
     struct kp_broker_registration_request *in = first_release(k, 4);
@@ -282,7 +314,7 @@ static void a_stock_broker_with_the_same_ranges_leaves_the_gate_open(void **stat
     in->features++;
     join(k, in);
     assert_int_equal(cluster_create(k, "a", 1, 4), KE_NONE);
-    assert_false(release_cluster_can(k->img, CAPABILITY_OWN_RECORDS, NULL));
+    assert_true(cluster_runs_kafka(k->img));
 }
 
 // As a controller of Kafka 4.4 records its nodes: the first release's ranges, unsorted and without a mark.
@@ -311,12 +343,12 @@ static void register_under_kafka(struct cluster *k, broker_id broker, node_id co
     cluster_commit(k);
 }
 
-static void nodes_that_registered_under_kafka_leave_the_gate_open(void **state)
+static void nodes_that_registered_under_kafka_are_known_as_kafka(void **state)
 {
     struct cluster *k = *state;
     register_under_kafka(k, 4, 9);
     assert_int_equal(cluster_create(k, "a", 1, 3), KE_NONE);
-    assert_false(release_cluster_can(k->img, CAPABILITY_OWN_RECORDS, NULL));
+    assert_true(cluster_runs_kafka(k->img));
 }
 
 static void the_min_isr_that_kafka_has_set_stays(void **state)
@@ -347,9 +379,11 @@ TEST_GROUP("elections")
         T(changing_min_isr_while_all_replicas_are_down_leaves_a_candidate),
         T(a_broker_gets_its_leaders_back_only_after_the_grace_time),
         T(every_broker_of_equal_racks_gets_the_same_share),
-        T(an_old_broker_closes_the_gate_while_it_is_stopped_too),
-        T(a_stock_broker_with_the_same_ranges_leaves_the_gate_open),
-        T(nodes_that_registered_under_kafka_leave_the_gate_open),
+        T(a_broker_of_the_previous_release_closes_the_gate_while_it_is_stopped_too),
+        T(an_unsupported_release_closes_no_gate_and_cannot_return),
+        T(a_controller_of_an_unsupported_release_is_not_registered),
+        T(a_stock_broker_with_the_same_ranges_is_known_as_kafka),
+        T(nodes_that_registered_under_kafka_are_known_as_kafka),
         T(the_min_isr_that_kafka_has_set_stays),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

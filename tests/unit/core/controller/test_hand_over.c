@@ -65,11 +65,11 @@ static void an_election_fails_when_its_successor_leaves_the_isr(void **state)
     assert_int_equal(error_of(&out), KE_PREFERRED_LEADER_NOT_AVAILABLE);
 }
 
-static void beside_an_older_node_the_controller_elects_at_once(void **state)
+static void beside_a_kafka_node_the_controller_elects_at_once(void **state)
 {
     struct cluster *k = *state;
     struct kp_broker_registration_request *in = cluster_registration(k, 6, 106, NULL);
-    in->features[in->features_count - 1].max_supported_version = RELEASE_0_6;
+    in->features[in->features_count - 1].max_supported_version = RELEASE_STOCK;
     assert_int_equal(cluster_register(k, in), KE_NONE);
     (void)elect(k);
     assert_int_equal(a0(k)->leader, 2);
@@ -183,7 +183,7 @@ TEST_GROUP("hand_over")
         moves_test(an_election_is_answered_when_the_leader_has_given_way),
         moves_test(an_overdue_election_is_not_forced_and_outlives_its_controller),
         moves_test(an_election_fails_when_its_successor_leaves_the_isr),
-        moves_test(beside_an_older_node_the_controller_elects_at_once),
+        moves_test(beside_a_kafka_node_the_controller_elects_at_once),
         moves_test(a_move_that_removes_the_leader_ends_with_its_hand_over),
         moves_test(such_a_move_also_ends_when_the_leader_dies),
         moves_test(a_move_that_keeps_only_a_demoted_replica_ends),

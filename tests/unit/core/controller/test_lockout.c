@@ -158,7 +158,7 @@ static void only_voters_and_registered_brokers_of_this_release_hold_a_credential
 {
     struct cluster *k = *state;
     struct kp_broker_registration_request *older = cluster_registration(k, 3, 103, NULL);
-    older->features[older->features_count - 1].max_supported_version = RELEASE_HAND_OVER;
+    older->features[older->features_count - 1].max_supported_version = RELEASE_STOCK;
     assert_int_equal(cluster_register(k, older), KE_NONE);
     assert_int_equal(report(k, 3, with_password(k, TO_CONTROLLERS, "secret")), KE_NONE);
     assert_int_equal(report(k, NOT_REGISTERED, with_password(k, TO_CONTROLLERS, "secret")), KE_NONE);
@@ -404,12 +404,12 @@ static void a_voter_that_is_upgraded_after_the_brokers_keeps_its_place(void **st
     struct cluster *k = *state;
     for (node_id id = 1; id <= 2; id++)
         assert_int_equal(report(k, id, with_password(k, TO_CONTROLLERS, "secret")), KE_NONE);
-    register_controller(k, NOT_REGISTERED, RELEASE_HAND_OVER);
+    register_controller(k, NOT_REGISTERED, RELEASE_STOCK);
     assert_int_equal(standing_of(k, "voter"), STANDING_STRANGER);
-    register_controller(k, VOTER, RELEASE_HAND_OVER);
+    register_controller(k, VOTER, RELEASE_STOCK);
     assert_int_equal(standing_of(k, "voter"), STANDING_POSSIBLE);
     call_by_default(k, "voter");
-    register_controller(k, VOTER, RELEASE_0_4);
+    register_controller(k, VOTER, RELEASE_CURRENT);
     assert_int_equal(standing_of(k, "voter"), STANDING_NODE);
     assert_int_equal(standing_of(k, "guest"), STANDING_STRANGER);
 }
@@ -420,7 +420,7 @@ static void a_broker_that_went_back_may_return_with_another_login(void **state)
     for (node_id id = 1; id <= 3; id++)
         assert_int_equal(report(k, id, with_password(k, TO_CONTROLLERS, "secret")), KE_NONE);
     struct kp_broker_registration_request *older = cluster_registration(k, 3, 103, NULL);
-    older->features[older->features_count - 1].max_supported_version = RELEASE_HAND_OVER;
+    older->features[older->features_count - 1].max_supported_version = RELEASE_STOCK;
     assert_int_equal(cluster_register(k, older), KE_NONE);
     assert_int_equal(standing_of(k, "renamed"), STANDING_POSSIBLE);
     call_by_default(k, "renamed");

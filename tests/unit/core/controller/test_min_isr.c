@@ -14,7 +14,7 @@
 #define SEEDS 300
 #define STEPS 60
 
-// Topic t lies on brokers 1 and 2. The brokers up to `older` run 0.3.0.
+// Topic t lies on brokers 1 and 2. The brokers up to `older` run Apache Kafka.
 static void start(struct cluster *k, const char *min_isr, broker_id older)
 {
     cluster_init(k);
@@ -23,7 +23,7 @@ static void start(struct cluster *k, const char *min_isr, broker_id older)
     for (broker_id id = 1; id <= BROKERS; id++) {
         struct kp_broker_registration_request *in = cluster_registration(k, id, 100 + (uint64_t)id, NULL);
         if (id <= older)
-            in->features[in->features_count - 1].max_supported_version = RELEASE_HAND_OVER;
+            in->features[in->features_count - 1].max_supported_version = RELEASE_STOCK;
         assert_int_equal(cluster_register(k, in), KE_NONE);
         (void)cluster_beat(k, id, false, false);
     }
@@ -243,12 +243,12 @@ static void more_partitions_than_a_batch_holds_can_begin_to_commit(void **state)
 }
 
 // Such a controller would elect one of two, and leave the other eligible beside a leader that commits alone.
-static void an_older_controller_finds_one_eligible_replica_under_a_minimum_of_1(void **state)
+static void a_kafka_controller_finds_one_eligible_replica_under_a_minimum_of_1(void **state)
 {
     struct cluster k;
     start(&k, "2", 0);
     struct kp_controller_registration_request_feature release = {.name = SLICE_LIT(FEATURE_RELEASE),
-                                                                 .max_supported_version = RELEASE_0_5};
+                                                                 .max_supported_version = RELEASE_STOCK};
     struct kp_controller_registration_request in = {
         .controller_id = 9, .incarnation_id = UUID_DIR_LOST, .features = &release, .features_count = 1};
     struct kp_controller_registration_response out;
@@ -291,7 +291,7 @@ TEST_GROUP("min_isr")
         cmocka_unit_test(a_leader_keeps_its_eligible_replicas_until_it_reaches_the_minimum),
         cmocka_unit_test(the_changes_of_one_request_count_together),
         cmocka_unit_test(more_partitions_than_a_batch_holds_can_begin_to_commit),
-        cmocka_unit_test(an_older_controller_finds_one_eligible_replica_under_a_minimum_of_1),
+        cmocka_unit_test(a_kafka_controller_finds_one_eligible_replica_under_a_minimum_of_1),
         cmocka_unit_test(a_replica_that_fell_behind_while_the_feature_was_off_is_not_eligible),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

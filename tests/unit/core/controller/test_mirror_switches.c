@@ -9,7 +9,6 @@
 #include <cmocka.h>
 
 #include "core/controller/mirror/controller_mirrors.h"
-#include "core/metadata/mirror/mirror_old_rows.h"
 #include "core/protocol/gen/alter_mirror_request.h"
 #include "core/protocol/gen/alter_mirror_response.h"
 #include "core/protocol/gen/commit_mirror_request.h"
@@ -164,21 +163,9 @@ static log_offset last_offset(struct mirrored_partition p)
     return mirror_history_last(&p.history).offset;
 }
 
-// Also checks that the rows for earlier releases say the same.
 static struct mirrored_partition part(const char *name, partition_id index)
 {
-    struct mirrored_partition p = mirrored_partition_in(k->img, id_of(name), index);
-    struct mirrored_topic origin;
-    if (!mirrored_topic_of(k->img, id_of(name), &origin))
-        return p;
-    struct mirrored_partition old = mirrored_partition_new(p.mode);
-    mirror_old_rows_read(k->img, mirrored_section(id_of(name), index), &origin, &old);
-    assert_true(old.mode == p.mode && old.copied == p.copied);
-    assert_true(p.mode == MIRROR_MODE_COPY || last_offset(old) == last_offset(p));
-    assert_true(old.cut_kind == p.cut_kind && old.cut_epoch == p.cut_epoch && old.cut_offset == p.cut_offset);
-    assert_true(old.fork_kind == p.fork_kind && old.fork_epoch == p.fork_epoch &&
-                old.fork_offset == p.fork_offset);
-    return p;
+    return mirrored_partition_in(k->img, id_of(name), index);
 }
 
 static void fence(const char *name)
@@ -304,7 +291,7 @@ static void a_standby_is_promoted_only_in_order_and_in_time(void **state)
 
 static void a_drill_of_many_partitions_begins_and_ends_in_steps(void **state)
 {
-    enum { PARTITIONS = 2500 };
+    enum { PARTITIONS = 5000 };
     assert_int_equal(alter(MIRROR_CREATE, NULL), KE_NONE);
     assert_int_equal(commit_topic("t", PARTITIONS, false), KE_NONE);
     assert_int_equal(commit_topic("u", 1, false), KE_NONE);
@@ -529,6 +516,8 @@ static void a_row_that_an_earlier_release_writes_outdates_the_history(void **sta
     (void)cluster_op(k);
     private_section_set(&k->records, mirrored_section(id_of("t"), 0), SLICE_LIT("state"),
                         SLICE_LIT("0 2 5 1 3 8 "));
+    private_section_set(&k->records, mirrored_section(id_of("t"), 0), SLICE_LIT("epochs"),
+                        SLICE_LIT("0 0 -1 -1"));
     cluster_commit(k);
     assert_int_equal(part("t", 0).fork_offset, 8);
     expect_history("2 peer 0 0 0 0 here 3 8 8 0");

@@ -115,10 +115,10 @@ static void a_plan_runs_within_its_concurrency_and_elects_the_new_leaders(void *
 }
 
 // It is fenced, and holds nothing.
-static void register_older_broker(struct cluster *k)
+static void register_kafka_broker(struct cluster *k)
 {
     struct kp_broker_registration_request *in = cluster_registration(k, 6, 600, NULL);
-    in->features[in->features_count - 1].max_supported_version = RELEASE_0_6;
+    in->features[in->features_count - 1].max_supported_version = RELEASE_STOCK;
     assert_int_equal(cluster_register(k, in), KE_NONE);
 }
 
@@ -137,13 +137,13 @@ static void a_plan_with_a_throttle_changes_no_config(void **state)
     assert_config(k, TOPIC, "a", LEADER_REPLICAS, "0:1");
 }
 
-static void configs_for_an_older_broker_come_with_it_return_when_removed_and_end_after_it(void **state)
+static void configs_for_a_kafka_broker_come_with_it_return_when_removed_and_end_after_it(void **state)
 {
     struct cluster *k = *state;
     request in = plan_of(k, "a", ON(1, 3));
     in.throttle = 1000;
     submit(k, in);
-    register_older_broker(k);
+    register_kafka_broker(k);
     run(k);
     assert_config(k, BROKER, "3", FOLLOWER_RATE, "1000");
     cluster_set_config(k, CONFIG_RESOURCE_TOPIC, "a", FOLLOWER_REPLICAS, NULL);
@@ -177,10 +177,10 @@ static void the_status_lists_moves_outside_the_plan_with_their_throttle(void **s
     assert_int_equal(out.moves[1].throttle, 500);
 }
 
-static void beside_an_older_broker_the_throttle_is_in_configs_and_earlier_settings_return(void **state)
+static void beside_a_kafka_broker_the_throttle_is_in_configs_and_earlier_settings_return(void **state)
 {
     struct cluster *k = *state;
-    register_older_broker(k);
+    register_kafka_broker(k);
     cluster_set_config(k, CONFIG_RESOURCE_BROKER, "1", LEADER_RATE, "7");
     cluster_set_config(k, CONFIG_RESOURCE_TOPIC, "a", LEADER_REPLICAS, "*");
     cluster_set_config(k, CONFIG_RESOURCE_TOPIC, "a", FOLLOWER_REPLICAS, "10:5");
@@ -336,9 +336,9 @@ TEST_GROUP("move_plan")
     const struct CMUnitTest tests[] = {
         moves_test(a_plan_runs_within_its_concurrency_and_elects_the_new_leaders),
         moves_test(a_plan_with_a_throttle_changes_no_config),
-        moves_test(configs_for_an_older_broker_come_with_it_return_when_removed_and_end_after_it),
+        moves_test(configs_for_a_kafka_broker_come_with_it_return_when_removed_and_end_after_it),
         moves_test(the_status_lists_moves_outside_the_plan_with_their_throttle),
-        moves_test(beside_an_older_broker_the_throttle_is_in_configs_and_earlier_settings_return),
+        moves_test(beside_a_kafka_broker_the_throttle_is_in_configs_and_earlier_settings_return),
         moves_test(a_plan_can_be_paused_resumed_and_cancelled),
         moves_test(a_second_plan_is_joined_added_or_refused),
         moves_test(invalid_and_outdated_plans_are_refused),

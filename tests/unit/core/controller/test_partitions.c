@@ -286,17 +286,6 @@ static void a_partition_under_two_topic_entries_changes_once(void **state)
     assert_int_equal(a0(k)->partition_epoch, 1);
 }
 
-static void a_hand_over_for_silence_is_left_to_the_controller(void **state)
-{
-    struct cluster *k = *state;
-    struct kp_alter_partition_request *in = cluster_proposal(k, "a", only_two, 1);
-    struct kp_unknown_tags *tags = &in->topics[0].partitions[0].unknown_tags;
-    kp_tag_add(tags, KP_TAG_HEARD_WITHIN, SLICE_LIT("\0\0\0\xc8"), &k->arena);
-    kp_tag_add(tags, KP_TAG_HAND_OVER, SLICE_LIT("\1"), &k->arena);
-    assert_int_equal(cluster_alter(k, in).error_code, KE_INELIGIBLE_REPLICA);
-    assert_int_equal(a0(k)->leader, 1);
-}
-
 static void an_asker_with_a_stale_epoch_is_refused_as_a_whole(void **state)
 {
     struct cluster *k = *state;
@@ -640,7 +629,6 @@ TEST_GROUP("partitions")
         T(a_replica_with_an_old_epoch_or_fenced_is_not_let_in),
         T(a_delayed_proposal_fails_after_its_retry_was_refused),
         T(a_partition_under_two_topic_entries_changes_once),
-        T(a_hand_over_for_silence_is_left_to_the_controller),
         T(an_asker_with_a_stale_epoch_is_refused_as_a_whole),
         T(an_unclean_leader_stays_alone_until_it_has_recovered),
         T(a_reassignment_is_done_when_what_it_adds_is_in_sync),

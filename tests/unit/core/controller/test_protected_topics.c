@@ -6,7 +6,6 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "core/config/key_since.h"
 #include "core/metadata/config_gate.h"
 #include "core/metadata/protection.h"
 #include "core/protocol/gen/delete_topics_request.h"
@@ -83,12 +82,11 @@ static int start(void **state)
     cluster_brokers(&k, 1, 1);
     cluster_brokers(&k, 3, 3);
     struct kp_broker_registration_request *in = cluster_registration(&k, 2, 102, "r2");
-    in->features[in->features_count - 1].max_supported_version = RELEASE_0_5; // so that its own file applies
     void *features = arena_zalloc(&k.arena, ((size_t)in->features_count + 2) * sizeof *in->features);
     in->features = memcpy(features, in->features, (size_t)in->features_count * sizeof *in->features);
     in->features[in->features_count++].name = SLICE_LIT(FEATURE_DEFAULT "log.retention.hours=720");
     in->features[in->features_count++].name = SLICE_LIT(FEATURE_DEFAULT "log.retention.bytes=no number");
-    assert_int_equal(cluster_register(&k, in), OK);
+    cluster_store_registration(&k, in); // as under Kafka's controller, so that its own file applies
     (void)cluster_beat(&k, 2, false, false);
     cluster_create_on(&k, "t", (int32_t[]){1, 2}, 2);
     assert_int_equal(alter(&k, CHANGE, "t", ON), OK);
@@ -173,11 +171,11 @@ static void the_resources_of_a_request_are_judged_together(void **state)
         send(k, CHANGE, (resource[]){edit(k, "t", OFF), edit(k, "", "log.retention.bytes=1")}, 2), REFUSED);
 }
 
-static void nothing_becomes_protected_beside_an_older_broker(void **state)
+static void nothing_becomes_protected_beside_a_kafka_broker(void **state)
 {
     struct cluster *k = *state;
     struct kp_broker_registration_request *old = cluster_registration(k, 4, 104, "r1");
-    old->features[old->features_count - 1].max_supported_version = RELEASE_0_4;
+    old->features[old->features_count - 1].max_supported_version = RELEASE_STOCK;
     assert_int_equal(cluster_register(k, old), OK);
     struct kp_create_topics_request *in = cluster_topic(k, "new", 1, 1);
     in->topics->configs = &(struct kp_create_topics_request_creatable_topic_config){
@@ -190,22 +188,17 @@ static void nothing_becomes_protected_beside_an_older_broker(void **state)
     assert_int_equal(alter(k, CHANGE, "t", ON), KE_INVALID_CONFIG);
 }
 
-// This also proves that each `since` names a release.
 static void the_gate_names_the_broker_that_ignores_a_key(void **state)
 {
     struct cluster *k = *state;
-    for (const struct config_since *row = config_since_table; row->key; row++)
-        assert_true(release_cluster_obeys(k->img, row->key, NULL));
+    assert_true(cluster_obeys(k->img, config_find(CONFIG_KIND_TOPIC, SLICE_LIT(PROTECTED_KEY)), NULL));
     struct kp_broker_registration_request *old = cluster_registration(k, 4, 104, "r1");
-    old->features[old->features_count - 1].max_supported_version = RELEASE_0_4;
+    old->features[old->features_count - 1].max_supported_version = RELEASE_STOCK;
     assert_int_equal(cluster_register(k, old), OK);
     struct errmsg why;
-    assert_false(
-        release_cluster_obeys(k->img, config_find(CONFIG_KIND_TOPIC, SLICE_LIT(PROTECTED_KEY)), &why));
-    assert_non_null(
-        strstr(why.text, "Broker 4 runs an older Kraft release, which cannot obey " PROTECTED_KEY));
-    assert_true(
-        release_cluster_obeys(k->img, config_find(CONFIG_KIND_TOPIC, SLICE_LIT("retention.ms")), NULL));
+    assert_false(cluster_obeys(k->img, config_find(CONFIG_KIND_TOPIC, SLICE_LIT(PROTECTED_KEY)), &why));
+    assert_non_null(strstr(why.text, "Broker 4 runs Apache Kafka, which cannot obey " PROTECTED_KEY));
+    assert_true(cluster_obeys(k->img, config_find(CONFIG_KIND_TOPIC, SLICE_LIT("retention.ms")), NULL));
 }
 
 TEST_GROUP("protected_topics")
@@ -216,7 +209,7 @@ TEST_GROUP("protected_topics")
         cmocka_unit_test_setup_teardown(only_configs_that_keep_less_are_refused, start, stop),
         cmocka_unit_test_setup_teardown(alter_configs_lifts_it_only_by_name, start, stop),
         cmocka_unit_test_setup_teardown(the_resources_of_a_request_are_judged_together, start, stop),
-        cmocka_unit_test_setup_teardown(nothing_becomes_protected_beside_an_older_broker, start, stop),
+        cmocka_unit_test_setup_teardown(nothing_becomes_protected_beside_a_kafka_broker, start, stop),
         cmocka_unit_test_setup_teardown(the_gate_names_the_broker_that_ignores_a_key, start, stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -342,8 +342,8 @@ static int run_on_inherited(uint64_t seed)
     cluster_feature(&k, FEATURE_ELR, elr);
     for (broker_id id = 1; id <= BROKERS; id++) {
         struct kp_broker_registration_request *in = cluster_registration(&k, id, 100 + (uint64_t)id, NULL);
-        if (seed % 2) // an older release, which drops replicas without verifying the others
-            in->features[in->features_count - 1].max_supported_version = RELEASE_REPAIR;
+        if (seed % 2) // Apache Kafka, which drops replicas without verifying the others
+            in->features[in->features_count - 1].max_supported_version = RELEASE_STOCK;
         assert_int_equal(cluster_register(&k, in), KE_NONE);
         (void)cluster_beat(&k, id, false, false);
     }

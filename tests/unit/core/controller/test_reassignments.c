@@ -189,17 +189,17 @@ static bool matches(struct cluster *k, const json_t *want, int records_saved)
 
 // With it, as in Kafka, replicas are dropped without a check of those that stay. Where it leads, those that
 // are being added count towards the minimum ISR.
-static void add_broker_of_an_older_release(struct cluster *k, broker_id id)
+static void add_kafka_broker(struct cluster *k, broker_id id)
 {
     struct kp_broker_registration_request *old = cluster_registration(k, id, 100 + (uint64_t)id, NULL);
-    old->features[old->features_count - 1].max_supported_version = RELEASE_REPAIR;
+    old->features[old->features_count - 1].max_supported_version = RELEASE_STOCK;
     assert_int_equal(cluster_register(k, old), KE_NONE);
 }
 
 static void beside_an_older_release_abandoned_replicas_go_at_once(void **state)
 {
     struct cluster *k = *state;
-    add_broker_of_an_older_release(k, 99);
+    add_kafka_broker(k, 99);
     reassign(k, "a", ON(3, 4), true);
     reassign(k, "a", ON(1, 5), true);
     assert_list(k, "a", replicas, ON(1, 5, 2));
@@ -221,10 +221,10 @@ static int play_case(const json_t *row, int *differences)
     cluster_feature(&k, "eligible.leader.replicas.version",
                     json_is_true(json_object_get(row, "elr_enabled")));
     for (broker_id id = 0; id < list(&k, row, "brokers").count; id++) {
-        add_broker_of_an_older_release(&k, id);
+        add_kafka_broker(&k, id);
         (void)cluster_beat(&k, id, false, false);
     }
-    add_broker_of_an_older_release(&k, 99);
+    add_kafka_broker(&k, 99);
     struct broker_list replicas = list(&k, want, "replicas");
     cluster_create_on(&k, "t", replicas.ids, replicas.count);
     assert_true(matches(&k, want, 0));

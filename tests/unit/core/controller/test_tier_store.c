@@ -195,16 +195,14 @@ static void deleted_heads_stay_until_they_are_released(void **state)
     assert_null(tier_section(k.img, topic, 0));
 }
 
-static void older_brokers_and_remote_records_exclude_each_other(void **state)
+static void kafka_brokers_and_remote_records_exclude_each_other(void **state)
 {
     struct kp_broker_registration_request *old = cluster_registration(&k, 3, 103, NULL);
-    old->features[old->features_count - 1].max_supported_version = RELEASE_TRANSACTIONS;
+    old->features[old->features_count - 1].max_supported_version = RELEASE_STOCK;
     assert_int_equal(cluster_register(&k, old), KE_NONE);
     assert_int_equal(commit(head_at(1, 1)), KE_UNSUPPORTED_VERSION);
     assert_int_equal(cluster_register(&k, cluster_registration(&k, 3, 104, NULL)), KE_NONE);
     assert_int_equal(commit(head_at(1, 1)), KE_NONE);
-    assert_int_equal(cluster_register(&k, old), KE_UNSUPPORTED_VERSION);
-    old->features_count--; // as Apache Kafka
     assert_int_equal(cluster_register(&k, old), KE_UNSUPPORTED_VERSION);
     assert_int_equal(commit((struct remote_head){.id = {2, 1}, .last_epoch = -1}), KE_NONE);
     assert_int_equal(cluster_register(&k, old), KE_NONE);
@@ -253,7 +251,7 @@ TEST_GROUP("tier_store")
         TEST(only_the_current_leader_replaces_the_current_head),
         TEST(bad_commits_change_nothing),
         TEST(deleted_heads_stay_until_they_are_released),
-        TEST(older_brokers_and_remote_records_exclude_each_other),
+        TEST(kafka_brokers_and_remote_records_exclude_each_other),
         TEST(the_keys_of_a_tiered_topic_must_agree),
         TEST(remote_records_go_only_by_consent),
         TEST(what_an_older_release_accepted_stays_changeable),

@@ -97,28 +97,12 @@ static void tokens_are_limited_for_each_requester_and_in_all(void **state)
     cluster_fini(&k);
 }
 
-static void no_token_is_issued_while_a_node_would_refuse_it(void **state)
-{
-    struct cluster k;
-    struct kp_delegation_token_record t;
-    struct kp_broker_registration_response out = {0};
-    cluster_init(&k);
-    struct kp_broker_registration_request *in = cluster_registration(&k, 1, 1001, NULL);
-    in->features[in->features_count - 1].max_supported_version = RELEASE_REPAIR;
-    controller_register_broker(cluster_op(&k), in, 4, &out, &k.records);
-    assert_int_equal(out.error_code, KE_NONE);
-    cluster_commit(&k);
-    assert_int_equal(create(&k, &usual, "User:a", &t), KE_UNSUPPORTED_VERSION);
-    cluster_fini(&k);
-}
-
 TEST_GROUP("tokens")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_hmac_is_sha_512_of_the_id_under_the_secret),
         cmocka_unit_test(no_change_takes_a_token_past_its_limits),
         cmocka_unit_test(tokens_are_limited_for_each_requester_and_in_all),
-        cmocka_unit_test(no_token_is_issued_while_a_node_would_refuse_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -570,7 +570,7 @@ static void an_image_that_lacks_the_topic_is_checked_with_the_controller(void **
     assert_int_equal(committed(f, "old", 0), 5);
 }
 
-static void nobody_is_asked_while_an_older_node_is_registered(void **state)
+static void nobody_is_asked_while_a_kafka_node_is_registered(void **state)
 {
     struct fixture *f = *state;
     set(f, (struct change){.by = LIBRARY, .offset = 5});
@@ -582,7 +582,7 @@ static void nobody_is_asked_while_an_older_node_is_registered(void **state)
     r->controller_id = 9;
     r->features = arena_zalloc(&f->metadata.arena, sizeof *r->features);
     r->features->name = SLICE_LIT(FEATURE_RELEASE);
-    r->features->max_supported_version = RELEASE_0_4;
+    r->features->max_supported_version = RELEASE_STOCK;
     r->features_count = 1;
     assert_int_equal(history_apply(&f->metadata), 0);
     publish(f);
@@ -642,7 +642,7 @@ TEST_GROUP("history")
         HISTORY_TEST(positions_that_cannot_be_kept_are_marked_and_hold_nothing_up),
         HISTORY_TEST(positions_go_with_their_event),
         HISTORY_TEST(an_image_that_lacks_the_topic_is_checked_with_the_controller),
-        HISTORY_TEST(nobody_is_asked_while_an_older_node_is_registered),
+        HISTORY_TEST(nobody_is_asked_while_a_kafka_node_is_registered),
         HISTORY_TEST(an_event_with_more_details_than_a_batch_holds_ends),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

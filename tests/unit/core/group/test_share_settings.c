@@ -19,7 +19,7 @@ static void register_broker(struct history *h, broker_id id, int16_t release)
     assert_int_equal(history_apply(h), 0);
 }
 
-static void the_gate_needs_the_feature_and_capable_nodes(void **state)
+static void share_groups_need_only_their_feature(void **state)
 {
     struct history *h = &((struct fixture *)*state)->metadata;
     struct errmsg why;
@@ -28,11 +28,6 @@ static void the_gate_needs_the_feature_and_capable_nodes(void **state)
     assert_false(share_groups_enabled(h->img, &why));
     assert_non_null(strstr(why.text, "share.version=2"));
     assert_int_equal(history_feature(h, FEATURE_SHARE_VERSION, 1), 0);
-    assert_true(share_groups_enabled(h->img, NULL));
-    register_broker(h, 3, RELEASE_TRANSACTIONS);
-    assert_false(share_groups_enabled(h->img, &why));
-    assert_non_null(strstr(why.text, "Broker 3 runs an older Kraft release"));
-    register_broker(h, 3, RELEASE_CURRENT);
     assert_true(share_groups_enabled(h->img, NULL));
 }
 
@@ -142,7 +137,7 @@ static void bad_group_configs_are_refused(void **state)
 TEST_GROUP("share_settings")
 {
     const struct CMUnitTest tests[] = {
-        GROUP_TEST(the_gate_needs_the_feature_and_capable_nodes),
+        GROUP_TEST(share_groups_need_only_their_feature),
         GROUP_TEST(group_configs_override_broker_keys_within_their_bounds),
         GROUP_TEST(only_a_dead_letter_topic_or_an_operator_limits_deliveries),
         GROUP_TEST(dead_letters_need_the_second_level),

@@ -230,7 +230,7 @@ static void files_that_turn_syncing_off_count_before_the_first_topic(void **stat
 static void an_older_broker_syncs_only_when_it_is_asked_to(void **state)
 {
     boot_all(2, (struct boot){0});
-    boot(3, (struct boot){.release = RELEASE_0_7});
+    boot(3, (struct boot){.release = RELEASE_PREVIOUS});
     create("orders", IDS(1, 2, 3));
     assert_state(FAILURE_POWER_CUT, "no");
     set("orders", "flush.messages", "1");

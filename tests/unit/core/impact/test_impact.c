@@ -295,11 +295,10 @@ static void a_preview_says_what_can_be_undone(void **state)
     expect_undo(deletion, on, HOUR, "This can be undone for 1 h, or until a disk needs the room: see");
     expect_undo(deletion, (struct impact_undo){.ms = 0}, 0, "kraft.undo.ms is 0");
     expect_undo(deletion, (struct impact_undo){.ms = HOUR, .tiered = true}, 0, "tiered");
-    expect_undo(deletion, (struct impact_undo){.ms = HOUR, .mirrored = true}, 0, "a mirror");
+    expect_undo(deletion, (struct impact_undo){.ms = HOUR, .copy = true}, 0, "a mirror");
     expect_undo(deletion, (struct impact_undo){.ms = IMPACT_UNKNOWN}, -1, "not known");
     const struct impact_change trim = {.kind = IMPACT_TRIM};
-    expect_undo(trim, (struct impact_undo){.ms = HOUR, .mirrored = true}, HOUR, "into a new topic");
-    expect_undo(trim, (struct impact_undo){.ms = HOUR, .copy = true, .mirrored = true}, 0, "a mirror");
+    expect_undo(trim, (struct impact_undo){.ms = HOUR, .copy = true}, 0, "a mirror");
     const struct impact_change offsets = {.kind = IMPACT_OFFSETS, .amount = 1};
     expect_undo(offsets, on, HOUR, "This can be undone for 1 h, or until 1,000 more");
     expect_undo(offsets, (struct impact_undo){.ms = HOUR, .share = true}, 0, "share group");

@@ -140,10 +140,9 @@ static void the_flags_of_a_proposal_are_written_in_ascending_order(void **state)
 static void the_flags_of_a_proposal_are_set_by_any_value(void **state)
 {
     struct kp_proposal_flags none = kp_tag_get_proposal_flags(SENT(10001, "\1"));
-    assert_false(none.repeated || none.hand_over || none.heard_within || none.intact);
+    assert_false(none.repeated || none.hand_over || none.intact);
     assert_true(kp_tag_get_proposal_flags(SENT(10000, "")).repeated);
     assert_true(kp_tag_get_proposal_flags(SENT(10002, "\0")).hand_over);
-    assert_true(kp_tag_get_proposal_flags(SENT(10003, "\0\0\0\xc8")).heard_within);
     assert_true(kp_tag_get_proposal_flags(SENT(10020, "\1later")).intact);
 }
 

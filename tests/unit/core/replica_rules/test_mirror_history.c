@@ -40,9 +40,8 @@ struct model {
     struct site sites[2], backups[2];
     uint16_t written;
     bool is_compacted;
-    bool has_faults;      // the seed may restore a site, or discard a promotion that the other site follows
-    bool is_exact;        // no fault has made a history untrue yet
-    bool has_old_reports; // the sites report as 0.4.0 does
+    bool has_faults; // the seed may restore a site, or discard a promotion that the other site follows
+    bool is_exact;   // no fault has made a history untrue yet
 };
 
 static uint64_t first_seed, seeds = 5000;
@@ -142,14 +141,11 @@ static void report(struct site *s)
 
 // ---- a failback
 
-static struct mirror_history reported(const struct model *m, const struct site *s)
+static struct mirror_history reported(const struct site *s)
 {
-    if (!m->has_old_reports)
-        return s->stored.history;
     struct kp_describe_mirrors_response_partition p;
     kp_describe_mirrors_response_partition_init(&p);
     mirror_history_report(&s->stored, &arena, &p);
-    p.history = SLICE_NULL;
     return mirror_history_reported(&p);
 }
 
@@ -183,7 +179,7 @@ static void answer(struct log_comparison *c, const struct site *s)
 
 static void find_cut(struct model *m, struct site *s, const struct site *other)
 {
-    s->source = reported(m, other);
+    s->source = reported(other);
     struct log_search search = {.copied = copied_range_of(&s->stored.history, &s->source, -1), .end = s->end};
     struct log_comparison *c = log_comparison_new(&search, 1, &arena);
     while (log_comparison_next(c))
@@ -301,7 +297,7 @@ static void step(struct model *m)
         interrupt(m, s, other, &m->backups[at]);
 }
 
-static void run_seeds(uint64_t count, bool has_old_reports)
+static void run_seeds(uint64_t count)
 {
     memset(&cuts, 0, sizeof cuts);
     for (uint64_t seed = first_seed; seed < first_seed + count; seed++) {
@@ -309,8 +305,7 @@ static void run_seeds(uint64_t count, bool has_old_reports)
                           .random = hash_u64(seed),
                           .is_compacted = seed % 2 == 0,
                           .has_faults = seed % 3 == 0,
-                          .is_exact = true,
-                          .has_old_reports = has_old_reports};
+                          .is_exact = true};
         for (int i = 0; i < 2; i++) {
             enum mirror_mode mode = i == 0 ? MIRROR_MODE_NONE : MIRROR_MODE_COPY;
             m.backups[i] = m.sites[i] =
@@ -328,35 +323,7 @@ static void run_seeds(uint64_t count, bool has_old_reports)
 
 static void the_cut_is_where_the_logs_part(void **state)
 {
-    run_seeds(seeds, false);
-}
-
-static void the_reports_of_0_4_give_the_same_cuts(void **state)
-{
-    run_seeds(seeds / 5, true);
-}
-
-static struct mirror_history reported_by_0_3(log_offset cut, log_offset fork)
-{
-    struct kp_describe_mirrors_response_partition p;
-    kp_describe_mirrors_response_partition_init(&p);
-    p.cut_offset = cut;
-    p.fork_offset = fork;
-    return mirror_history_reported(&p);
-}
-
-static void expect_cut(struct mirror_history a, struct mirror_history b, log_offset offset)
-{
-    assert_int_equal(mirror_history_cut(&a, &b), offset);
-    assert_int_equal(mirror_history_cut(&b, &a), offset);
-}
-
-static void a_cut_of_0_3_names_the_promotion_that_it_follows_by_its_offset(void **state)
-{
-    expect_cut(mirror_history_created_by(SITE_HERE), reported_by_0_3(-1, 10), 10);
-    expect_cut(reported_by_0_3(-1, 10), reported_by_0_3(10, 20), 20);
-    expect_cut(reported_by_0_3(-1, 10), reported_by_0_3(10, 0), 0); // the copy was emptied
-    expect_cut(reported_by_0_3(0, 10), reported_by_0_3(10, 0), 0);
+    run_seeds(seeds);
 }
 
 static void a_full_history_drops_its_oldest_entry_and_survives_its_text(void **state)
@@ -402,8 +369,6 @@ TEST_GROUP("mirror_history")
         seeds = strtoull(argv[1], NULL, 10);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_cut_is_where_the_logs_part),
-        cmocka_unit_test(the_reports_of_0_4_give_the_same_cuts),
-        cmocka_unit_test(a_cut_of_0_3_names_the_promotion_that_it_follows_by_its_offset),
         cmocka_unit_test(a_full_history_drops_its_oldest_entry_and_survives_its_text),
         cmocka_unit_test(a_text_that_is_no_history_is_refused),
     };
