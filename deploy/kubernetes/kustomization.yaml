@@ -6,12 +6,12 @@ kind: Kustomization
 images:
   - {name: kraft, newName: kraft, newTag: 0.8.0} # the image in your registry
 resources:
+  - ../helm/kraft/files # the ConfigMap kraft-lifecycle, with the script that starts and stops a node
   - controllers.yaml
   - brokers.yaml
   - network-policy.yaml
   - scale-guard.yaml # needs Kubernetes 1.30 and rights on the whole cluster; remove this line without them
 patches:
   - {path: common.yaml, target: {kind: StatefulSet}}
-configMapGenerator: # their names include a hash, so a change restarts the pods, and until then each keeps its files
+configMapGenerator: # the name includes a hash, so a change restarts the pods, and until then each keeps its file
   - {name: kraft, files: [server.properties]}
-  - {name: kraft-lifecycle, files: [lifecycle.sh]}

@@ -479,7 +479,7 @@ def test_a_broker_starts_only_with_the_zone_that_a_verified_server_names(name, s
     with http.server.HTTPServer((kraft.HOST, 0), Hosts) as server:
         server.socket = context.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.handle_request, daemon=True).start()
-        done = subprocess.run(['bash', f'{PLAIN}/lifecycle.sh', 'read-zone', access, zone], capture_output=True, text=True, env={
+        done = subprocess.run(['bash', f'{chart.CHART}/files/lifecycle.sh', 'read-zone', access, zone], capture_output=True, text=True, env={
             'PATH': os.environ['PATH'], 'KRAFT_HEALTH_PROPERTIES': 'unused', 'HOST_NAME': 'host-1', 'ZONE_LABEL': ZONE,
             'KUBERNETES_SERVICE_HOST': kraft.HOST, 'KUBERNETES_SERVICE_PORT': str(server.server_port)})
     assert message in done.stderr

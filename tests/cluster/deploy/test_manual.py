@@ -261,6 +261,6 @@ def test_an_example_may_differ_in_figures_but_not_in_words():
 def test_the_chart_has_copies_of_its_files_because_flux_drops_links():
     chart = TOP / 'deploy/helm/kraft'
     assert [path for path in chart.rglob('*') if path.is_symlink()] == []
-    for name in 'kubernetes/lifecycle.sh', 'monitoring/alerts.yml', 'monitoring/dashboard.json':
+    for name in 'monitoring/alerts.yml', 'monitoring/dashboard.json':
         original = TOP / 'deploy' / name
         assert (chart / 'files' / original.name).read_bytes() == original.read_bytes(), f'run: cp deploy/{name} deploy/helm/kraft/files/'

@@ -61,7 +61,7 @@ class Pod(Container):
         self.env |= {'HOSTNAME': name, 'NODE_ID_OFFSET': '0', 'KAFKA_PROCESS_ROLES': 'controller', 'BROKERS': site[11].address}
         mounts = {'/etc/kafka/docker/run': RUN, '/mnt/shared/config/server.properties': node.config, '/etc/kraft-hold': holds,
                   '/etc/kraft-zone': holds / 'zone', '/var/lib/kafka/data': node.data}
-        script = Path(kraft.TOP, 'deploy/kubernetes/lifecycle.sh').read_text()
+        script = Path(kraft.TOP, 'deploy/helm/kraft/files/lifecycle.sh').read_text()
         self.script = functools.reduce(lambda text, path: text.replace(path, str(mounts[path])), mounts, script)
 
     def start_held(self):

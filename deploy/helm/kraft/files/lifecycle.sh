@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: Apache-2.0
 # What the pods run around a node. It comes from a ConfigMap, so it also works with the previous release's image.
-# Neither Flux nor Kustomize follows a link, so deploy/kubernetes and the Helm chart each have this file.
+# The Helm chart and deploy/kubernetes both use this file.
 #
 #   start-controller   starts a controller, which founds the quorum, joins it or replaces its lost self
 #   start-broker       starts a broker
