@@ -14,9 +14,6 @@ uint32_t crc32c(const void *data, size_t len);
 // n).
 uint32_t crc32c_extend(uint32_t crc, const void *data, size_t len);
 
-// The plain table version, for processors without the instruction and to test the others against.
-uint32_t crc32c_extend_portable(uint32_t crc, const void *data, size_t len);
-
 // The bit of `len` bytes whose flip has turned their checksum from `stored` into `computed`, counted from the
 // lowest bit of the first byte. -1: no single bit has. Takes eight steps for each byte.
 int64_t crc32c_find_flipped_bit(uint32_t computed, uint32_t stored, size_t len);

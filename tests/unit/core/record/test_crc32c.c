@@ -13,6 +13,14 @@ static void known_values(void **state)
     assert_int_equal(crc32c(zeros, 32), 0x8a9136aa); // RFC 3720, B.4
 }
 
+static uint32_t bit_by_bit(const uint8_t *data, size_t len)
+{
+    uint32_t crc = ~0U;
+    for (size_t bit = 0; bit < 8 * len; bit++)
+        crc = (crc >> 1) ^ ((crc ^ data[bit / 8] >> bit % 8) & 1 ? 0x82f63b78 : 0);
+    return ~crc;
+}
+
 static void all_ways_agree_at_every_length(void **state)
 {
     static uint8_t data[1500];
@@ -21,7 +29,7 @@ static void all_ways_agree_at_every_length(void **state)
         data[i] = (uint8_t)next_random(&seed);
     }
     for (size_t len = 0; len < 1200; len += len < 300 ? 1 : 37) {
-        uint32_t want = crc32c_extend_portable(0, data + len % 9, len);
+        uint32_t want = bit_by_bit(data + len % 9, len);
         assert_int_equal(crc32c(data + len % 9, len), want);
         size_t cut = len ? next_random(&seed) % len : 0;
         uint32_t a = crc32c(data + len % 9, cut);
