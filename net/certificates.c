@@ -11,6 +11,7 @@
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
+#include "core/base/time_text.h"
 #include "core/config/check.h"
 #include "core/config/mirror_config.h"
 #include "core/config/pools.h"
@@ -20,7 +21,6 @@
 #include "net/tls/subject.h"
 
 #define WATCH_MS 1000
-#define DATE_BYTES 32
 #define RETRY_ROUNDS 60 // refused stores are tried and logged again; a certificate may have become valid
 
 struct node_tls {
@@ -90,32 +90,25 @@ static int make_checked(struct node_tls *t, const struct tls_settings *s, bool r
     return err;
 }
 
-static const char *format_date(time_ms when, char text[DATE_BYTES])
-{
-    (void)strftime(text, DATE_BYTES, "%FT%TZ", gmtime_r(&(time_t){when / 1000}, &(struct tm){0}));
-    return text;
-}
-
 static void log_loaded(const struct node_tls *t, const X509 *certificate)
 {
     if (!certificate) {
         log_info(t->owner->log, "tls", "stores loaded", "listener=%s", t->use.listener);
         return;
     }
-    char date[DATE_BYTES];
     struct strbuf subject = {0};
     bool expired = t->status.expires / 1000 < time(NULL);
     subject_format(X509_get_subject_name(certificate), &subject);
     log_write(t->owner->log, expired ? LOG_LEVEL_ERROR : LOG_LEVEL_INFO, "tls",
               expired ? "the certificate has expired" : "stores loaded",
               "listener=%s subject=\"%s\" expires=%s", t->use.listener, strbuf_text(&subject),
-              format_date(t->status.expires, date));
+              time_text_utc(t->status.expires, TO_THE_SECOND).text);
     strbuf_fini(&subject);
     const struct tls_authority *a = &t->status.authority;
     if (a->expires != 0 && a->expires / 1000 < time(NULL))
         log_error(t->owner->log, "tls", "an authority of the certificate has expired",
                   "listener=%s subject=\"%s\" store=\"%s\" expires=%s", t->use.listener, a->subject, a->store,
-                  format_date(a->expires, date));
+                  time_text_utc(a->expires, TO_THE_SECOND).text);
 }
 
 // They stay trusted here, as in Java, but librdkafka and other users of OpenSSL refuse what they have signed.

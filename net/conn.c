@@ -5,6 +5,7 @@
 // loop.dying) -> GONE. A failure or a close without flush goes straight to DYING. `closed` is called at the
 // end of the turn, so never from inside a call that the user makes; the struct is freed when libuv has let go
 // of the handle.
+#include "net/socket_address.h"
 #include "net/world.h"
 
 #include <arpa/inet.h>
@@ -295,18 +296,7 @@ void node_conn_peer(struct node_conn *c, char *host, size_t host_size, uint16_t 
         host[0] = 0;
     if (c->fd < 0 || getpeername(c->fd, (struct sockaddr *)&a, &len) != 0)
         return;
-    if (a.ss_family == AF_INET) {
-        const struct sockaddr_in *in = (const struct sockaddr_in *)(const void *)&a;
-        (void)inet_ntop(AF_INET, &in->sin_addr, host, (socklen_t)host_size);
-        *port = ntohs(in->sin_port);
-    } else if (a.ss_family == AF_INET6) {
-        const struct sockaddr_in6 *in = (const struct sockaddr_in6 *)(const void *)&a;
-        if (IN6_IS_ADDR_V4MAPPED(&in->sin6_addr)) // an IPv4 peer on a socket for both
-            (void)inet_ntop(AF_INET, in->sin6_addr.s6_addr + 12, host, (socklen_t)host_size);
-        else
-            (void)inet_ntop(AF_INET6, &in->sin6_addr, host, (socklen_t)host_size);
-        *port = ntohs(in->sin6_port);
-    }
+    *port = socket_address_print(&a, host, (socklen_t)host_size);
 }
 
 const char *node_conn_principal(struct node_conn *c)

@@ -18,6 +18,7 @@
 #include "core/base/mem.h"
 #include "net/http_tls.h"
 #include "net/library.h"
+#include "net/socket_address.h"
 #include "net/world.h"
 #include "net/open_listener.h"
 
@@ -131,19 +132,11 @@ static void await_request(struct client *c)
     c->deadline_ms = now_ms() + REQUEST_MS;
 }
 
-// An IPv4 client of a socket for both families gets its IPv4 form, as on the Kafka listeners.
 static void note_address(struct client *c)
 {
     const void *peer =
         c->server->mhd.get_connection_info(c->connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr;
-    const struct sockaddr_in *v4 = peer;
-    const struct sockaddr_in6 *v6 = peer;
-    if (v4->sin_family == AF_INET)
-        (void)inet_ntop(AF_INET, &v4->sin_addr, c->address, sizeof c->address);
-    else if (IN6_IS_ADDR_V4MAPPED(&v6->sin6_addr))
-        (void)inet_ntop(AF_INET, v6->sin6_addr.s6_addr + 12, c->address, sizeof c->address);
-    else
-        (void)inet_ntop(AF_INET6, &v6->sin6_addr, c->address, sizeof c->address);
+    (void)socket_address_print(peer, c->address, sizeof c->address);
 }
 
 static void connection_cb(void *data, struct MHD_Connection *connection, void **context,

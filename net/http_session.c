@@ -57,17 +57,6 @@ bool http_pause(uint64_t duration_us, struct http_cancel cancel)
     return false;
 }
 
-void http_encode(struct strbuf *out, const char *text, const char *keep)
-{
-    for (const char *c = text; *c; c++) {
-        if ((*c >= 'a' && *c <= 'z') || (*c >= 'A' && *c <= 'Z') || (*c >= '0' && *c <= '9') ||
-            strchr("-._~", *c) || strchr(keep, *c))
-            strbuf_add_char(out, *c);
-        else
-            strbuf_printf(out, "%%%02X", (unsigned char)*c);
-    }
-}
-
 int http_session_open(struct http_session **out, struct errmsg *msg)
 {
     int err = curl_library_load(msg);
@@ -339,16 +328,4 @@ int http_session_exchange(struct http_session *session, const struct http_reques
     curl.easy_reset(t.easy);
     curl.slist_free_all(headers);
     return explain(&t, result, msg);
-}
-
-void http_decode(struct strbuf *out, const char *text, char plus)
-{
-    for (; *text; text++) {
-        if (*text == '%' && strspn(text + 1, "0123456789abcdefABCDEF") >= 2) {
-            strbuf_add_char(out, (char)strtol((char[]){text[1], text[2], '\0'}, NULL, 16));
-            text += 2;
-        } else {
-            strbuf_add_char(out, *text == '+' ? plus : *text);
-        }
-    }
 }

@@ -61,9 +61,4 @@ int http_session_exchange(struct http_session *session, const struct http_reques
 mono_us http_clock(void);
 bool http_pause(uint64_t duration_us, struct http_cancel cancel); // sleeps; false: canceled
 
-// Appends `text` with all but RFC 3986's unreserved characters, and those in `keep`, as %XX.
-void http_encode(struct strbuf *out, const char *text, const char *keep);
-// Appends `text` with each %XX as its byte, and each "+" as `plus`.
-void http_decode(struct strbuf *out, const char *text, char plus);
-
 #endif

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 library_lib = static_library('library', files('library.c'), include_directories: root_inc, implicit_include_directories: false)
 library_dep = declare_dependency(link_with: library_lib, dependencies: base_dep)
+whole_file_lib = static_library('whole_file', files('whole_file.c'), include_directories: root_inc, implicit_include_directories: false)
+whole_file_dep = declare_dependency(link_with: whole_file_lib, dependencies: base_dep)
 # libcurl is loaded at run time, so only its headers are used here.
 http_client_deps = [library_dep, ssl_dep, crypto_dep, threads_dep]
 http_client_lib = static_library('http_client', files('curl_library.c', 'http_authorities.c', 'http_client.c', 'http_session.c'),

@@ -8,8 +8,8 @@ cli_lib = static_library('cli',
         'cli/suggestion.c', 'cli/terminal.c'),
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [security_dep, config_dep, base_dep])
-cli_dep = declare_dependency(link_with: cli_lib, dependencies: [security_dep, config_dep, base_dep])
+  dependencies: [whole_file_dep, security_dep, config_dep, base_dep])
+cli_dep = declare_dependency(link_with: cli_lib, dependencies: [whole_file_dep, security_dep, config_dep, base_dep])
 
 kraft_dump = executable('kraft-dump',
   files('kraft-dump/decode.c', 'kraft-dump/file.c', 'kraft-dump/indexes.c', 'kraft-dump/log.c', 'kraft-dump/main.c',
@@ -75,7 +75,7 @@ admin_sources = files(
   'kraft-admin/groups/clients.c', 'kraft-admin/groups/groups.c', 'kraft-admin/groups/groups_describe.c',
   'kraft-admin/groups/groups_health.c', 'kraft-admin/groups/groups_lookup.c',
   'kraft-admin/groups/groups_lag.c', 'kraft-admin/groups/groups_reset.c', 'kraft-admin/groups/groups_share.c',
-  'kraft-admin/groups/groups_stuck.c',
+  'kraft-admin/groups/groups_stuck.c', 'kraft-admin/groups/offsets_file.c',
   'kraft-admin/groups/groups_streams.c', 'kraft-admin/groups/txn.c', 'kraft-admin/groups/txn_blockers.c',
   'kraft-admin/security/acls.c', 'kraft-admin/security/acls_denials.c',
   'kraft-admin/security/acls_explain.c', 'kraft-admin/security/acls_options.c',
@@ -130,7 +130,7 @@ kraft_admin = executable('kraft-admin', admin_sources,
   include_directories: root_inc,
   implicit_include_directories: false,
   dependencies: [cli_dep, kclient_dep, latency_dep, migration_dep, store_dep, health_dep, controller_dep, group_dep, record_dep, protocol_dep, base_dep, jansson_dep,
-                 impact_dep, replica_dep, schema_registry_dep, dependency('yaml-0.1')],
+                 impact_dep, replica_dep, schema_registry_dep, dependency('yaml-0.1'), dependency('libutf8proc')],
   install: true)
 
 kraft_format = executable('kraft-format',

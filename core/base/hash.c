@@ -9,6 +9,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/bytes.h"
+#include "core/base/unicode.h"
 
 uint64_t hash_bytes(const void *data, size_t len)
 {
@@ -72,28 +73,11 @@ int32_t hash_murmur2_partition(struct slice key, int32_t partitions)
 int32_t hash_java_string(struct slice s)
 {
     uint32_t h = 0;
-    size_t i = 0;
-    while (i < s.len) {
-        const uint8_t *p = s.data + i;
-        size_t n = p[0] < 0x80 ? 1 : p[0] < 0xe0 ? 2 : p[0] < 0xf0 ? 3 : 4;
-        if (n > s.len - i || !slice_is_utf8(slice_of(p, n))) {
-            h = 31 * h + 0xfffd;
-            i++;
-            continue;
-        }
-        uint32_t c = p[0];
-        if (n == 2)
-            c = (c & 0x1f) << 6 | (p[1] & 0x3fu);
-        else if (n == 3)
-            c = (c & 0x0f) << 12 | (p[1] & 0x3fu) << 6 | (p[2] & 0x3fu);
-        else if (n == 4)
-            c = (c & 0x07) << 18 | (p[1] & 0x3fu) << 12 | (p[2] & 0x3fu) << 6 | (p[3] & 0x3fu);
-        if (c >= 0x10000) {
-            h = 31 * h + (0xd800 + ((c - 0x10000) >> 10));
-            c = 0xdc00 + ((c - 0x10000) & 0x3ff);
-        }
-        h = 31 * h + c;
-        i += n;
+    for (size_t at = 0; at < s.len;) {
+        uint32_t units[2];
+        int count = unicode_to_utf16(unicode_next(s, &at), units);
+        for (int i = 0; i < count; i++)
+            h = 31 * h + units[i];
     }
     return (int32_t)h;
 }

@@ -9,6 +9,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/limits.h"
+#include "core/base/line.h"
 #include "core/base/mem.h"
 #include "core/base/unicode.h"
 
@@ -73,21 +74,6 @@ static bool is_white(uint8_t c)
     return c == ' ' || c == '\t' || c == '\f';
 }
 
-static int hex4(const uint8_t *p)
-{
-    int v = 0;
-    for (int i = 0; i < 4; i++) {
-        uint8_t c = p[i];
-        int d = c >= '0' && c <= '9'                 ? c - '0'
-                : (c | 32) >= 'a' && (c | 32) <= 'f' ? (c | 32) - 'a' + 10
-                                                     : -1;
-        if (d < 0)
-            return -1;
-        v = v << 4 | d;
-    }
-    return v;
-}
-
 // Appends the text of an escaped run as UTF-8. Half a surrogate pair becomes U+FFFD, as Java writes it in
 // UTF-8.
 static int unescape(struct strbuf *out, struct slice s, uint32_t line, struct errmsg *msg)
@@ -107,20 +93,13 @@ static int unescape(struct strbuf *out, struct slice s, uint32_t line, struct er
             unicode_add(out, at && c ? (uint8_t)to[at - from] : c);
             continue;
         }
-        int v = s.len - i >= 4 ? hex4(s.data + i) : -1;
-        if (v < 0)
+        uint32_t code_point;
+        size_t len = unicode_read_escape(s, i - 2, &code_point);
+        if (len == 0)
             return err_set(msg, ERR_INVALID, "line %u: \\u must be followed by four hexadecimal digits",
                            line);
-        i += 4;
-        uint32_t cp = (uint32_t)v;
-        if (cp >= 0xd800 && cp < 0xdc00 && s.len - i >= 6 && s.data[i] == '\\' && s.data[i + 1] == 'u') {
-            int low = hex4(s.data + i + 2);
-            if (low >= 0xdc00 && low < 0xe000) {
-                cp = 0x10000 + ((cp - 0xd800) << 10) + ((uint32_t)low - 0xdc00);
-                i += 6;
-            }
-        }
-        unicode_add(out, cp >= 0xd800 && cp < 0xe000 ? 0xfffd : cp);
+        unicode_add(out, code_point);
+        i += len - 2;
     }
     return 0;
 }
@@ -130,18 +109,10 @@ struct reader {
     uint32_t line;     // number of the natural line that `text` begins with
 };
 
-// Takes one natural line without its end (LF, CR or CRLF).
 static struct slice take_line(struct reader *r)
 {
-    size_t n = 0;
-    while (n < r->text.len && r->text.data[n] != '\n' && r->text.data[n] != '\r')
-        n++;
-    struct slice line = slice_of(r->text.data, n);
-    if (n < r->text.len)
-        n += r->text.data[n] == '\r' && n + 1 < r->text.len && r->text.data[n + 1] == '\n' ? 2 : 1;
-    r->text = slice_of(r->text.data + n, r->text.len - n);
     r->line++;
-    return line;
+    return line_take(&r->text);
 }
 
 static struct slice skip_white(struct slice s)
@@ -209,9 +180,7 @@ int properties_parse(struct properties *p, struct slice text, struct errmsg *msg
 {
     if (text.len > PROPERTIES_TEXT_BYTES_MAX)
         return err_set(msg, ERR_TOO_LARGE, "the properties are too large (%zu bytes)", text.len);
-    if (text.len >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0)
-        text = slice_of(text.data + 3, text.len - 3);
-    struct reader r = {text, 1};
+    struct reader r = {unicode_without_utf8_mark(text), 1};
     struct strbuf line;
     strbuf_init(&line);
     uint32_t number = 0;
@@ -225,32 +194,11 @@ int properties_parse(struct properties *p, struct slice text, struct errmsg *msg
 // ---- writing
 // ---------------------------------------------------------------------------------------------------
 
-static void write_unit(struct strbuf *out, uint32_t unit)
-{
-    strbuf_printf(out, "\\u%04X", unit);
-}
-
-// One character of well-formed UTF-8 at s.data[*i], or U+FFFD for a malformed byte.
-static uint32_t next_code_point(struct slice s, size_t *i)
-{
-    const uint8_t *p = s.data + *i;
-    size_t n = p[0] < 0x80 ? 1 : p[0] < 0xe0 ? 2 : p[0] < 0xf0 ? 3 : 4;
-    if (n > s.len - *i || !slice_is_utf8(slice_of(p, n))) {
-        (*i)++;
-        return 0xfffd;
-    }
-    *i += n;
-    uint32_t c = n == 1 ? p[0] : p[0] & (0xffu >> (n + 1));
-    for (size_t k = 1; k < n; k++)
-        c = c << 6 | (p[k] & 0x3fu);
-    return c;
-}
-
 static void write_escaped(struct strbuf *out, struct slice s, bool is_key)
 {
     for (size_t i = 0; i < s.len;) {
         bool first = i == 0;
-        uint32_t c = next_code_point(s, &i);
+        uint32_t c = unicode_next(s, &i);
         switch (c) {
         case ' ':
             strbuf_add_str(out, first || is_key ? "\\ " : " ");
@@ -276,11 +224,10 @@ static void write_escaped(struct strbuf *out, struct slice s, bool is_key)
             strbuf_add_char(out, (char)c);
             break;
         default:
-            if (c >= 0x10000) {
-                write_unit(out, 0xd800 + ((c - 0x10000) >> 10));
-                write_unit(out, 0xdc00 + ((c - 0x10000) & 0x3ff));
-            } else if (c < 0x20 || c > 0x7e) {
-                write_unit(out, c);
+            if (c < 0x20 || c > 0x7e) {
+                uint32_t units[2];
+                for (int k = 0, count = unicode_to_utf16(c, units); k < count; k++)
+                    strbuf_printf(out, "\\u%04X", units[k]);
             } else {
                 strbuf_add_char(out, (char)c);
             }

@@ -1,29 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
-// Parses points in time.
+// Reads and prints points in time.
 #include "core/base/time_text.h"
 
 #include <ctype.h>
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "core/base/quantity.h"
 
-#define DAYS_BEFORE_1970 719162 // since 0001-01-01
-
 bool time_of_date(int64_t year, int64_t month, int64_t day, time_ns *out)
 {
-    if (year < 1 || year > 9999 || month < 1 || month > 12)
+    if (year < 1 || year > 9999 || month < 1 || month > 12 || day < 1 || day > 31)
         return false;
-    bool is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    const int lengths[] = {31, is_leap ? 29 : 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
-    if (day < 1 || day > lengths[month - 1])
-        return false;
-    int64_t years = year - 1;
-    int64_t days = 365 * years + years / 4 - years / 100 + years / 400 + day - 1;
-    for (int64_t earlier = 0; earlier < month - 1; earlier++)
-        days += lengths[earlier];
-    *out = (days - DAYS_BEFORE_1970) * DAY_NS;
-    return true;
+    struct tm parts = {.tm_year = (int)year - 1900, .tm_mon = (int)month - 1, .tm_mday = (int)day};
+    *out = timegm(&parts) * SECOND_NS;
+    return parts.tm_mday == day; // timegm moves 31 April into May
+}
+
+struct calendar_date calendar_date_of(int64_t days_since_1970)
+{
+    struct tm parts = {0};
+    (void)gmtime_r(&(time_t){days_since_1970 * 86400}, &parts);
+    return (struct calendar_date){parts.tm_year + 1900, parts.tm_mon + 1, parts.tm_mday};
+}
+
+struct time_text time_text_utc(int64_t epoch_ms, enum time_precision precision)
+{
+    struct time_text out = {""};
+    struct tm parts = {0};
+    (void)gmtime_r(&(time_t){epoch_ms / 1000 - (epoch_ms % 1000 < 0)}, &parts);
+    size_t len = strftime(out.text, sizeof out.text, "%Y-%m-%dT%H:%M:%SZ", &parts);
+    if (precision == TO_THE_MILLISECOND && len > 0)
+        (void)snprintf(out.text + len - 1, sizeof out.text - len + 1, ".%03dZ",
+                       (int)((epoch_ms % 1000 + 1000) % 1000));
+    return out;
 }
 
 static bool take(struct slice *in, char wanted)

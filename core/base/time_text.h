@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Points in time as people type them.
+// Points in time as people type and read them.
 #ifndef KRAFT_BASE_TIME_TEXT_H
 #define KRAFT_BASE_TIME_TEXT_H
 
@@ -10,7 +10,18 @@ __extension__ typedef __int128 time_ns; // 64 bits would end in the year 2262
 #define SECOND_NS (1000 * MILLISECOND_NS)
 #define DAY_NS (86400 * SECOND_NS)
 
-// Each returns false if its input is no such time. Dates count from 1970.
+struct calendar_date {
+    int64_t year, month, day;
+};
+struct calendar_date calendar_date_of(int64_t days_since_1970); // from the year 1 on
+
+enum time_precision { TO_THE_SECOND, TO_THE_MILLISECOND };
+struct time_text {
+    char text[32];
+};
+struct time_text time_text_utc(int64_t epoch_ms, enum time_precision precision); // 2025-03-31T12:00:00[.000]Z
+
+// Each of the following returns false if its input is no such time. Dates count from 1970.
 
 bool time_of_date(int64_t year, int64_t month, int64_t day, time_ns *out); // its start in UTC
 // ISO 8601, YYYY-MM-DD[Thh:mm[:ss[.fff]][Z|+hh[:mm]]], in UTC unless it names a zone.

@@ -82,7 +82,9 @@ static bool is_pem_text(const struct property *item, const struct strbuf *marks)
 int config_values_add_file(struct config_values *v, struct slice text, struct errmsg *msg)
 {
     if (text.len > 0 && memchr(text.data, 0, text.len < 8 ? text.len : 8)) {
-        return err_set(msg, ERR_INVALID, "the file is UTF-16 or binary: save it as UTF-8 or ASCII text");
+        return err_set(msg, ERR_INVALID,
+                       "the file is binary, UTF-32, or UTF-16 without a byte order mark: save it as UTF-8 or "
+                       "ASCII text");
     }
     struct properties p;
     properties_init(&p);

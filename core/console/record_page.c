@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "core/base/hex.h"
 #include "core/base/hmap.h"
 #include "core/base/list.h"
 #include "core/base/mem.h"
@@ -141,9 +142,8 @@ static json_t *text_of(struct slice bytes)
 
 static json_t *hex_of(struct slice bytes)
 {
-    char *digits = mem_alloc(2 * bytes.len);
-    for (size_t i = 0; i < 2 * bytes.len; i++)
-        digits[i] = "0123456789abcdef"[bytes.data[i / 2] >> (i % 2 ? 0 : 4) & 15];
+    char *digits = mem_alloc(HEX_BYTES(bytes.len));
+    (void)hex_encode(bytes, digits);
     json_t *hex = json_stringn_nocheck(digits, 2 * bytes.len);
     mem_free(digits);
     return hex;

@@ -4,6 +4,7 @@
 
 #include "core/base/base64.h"
 #include "core/base/bytes.h"
+#include "core/base/hex.h"
 
 bool tree_fail(struct tree_builder *b, const char *problem)
 {
@@ -76,14 +77,13 @@ void datum_set_bytes(struct tree_builder *b, struct datum *d, struct slice bytes
 
 void datum_set_uuid(struct tree_builder *b, struct datum *d, const uint8_t bytes[16])
 {
-    char text[36], *at = text;
-    for (int i = 0; i < 16; i++) {
-        if (i == 4 || i == 6 || i == 8 || i == 10)
+    char text[37], *at = text;
+    for (int i = 0; i < 16; i += 2) {
+        if (i >= 4 && i <= 10)
             *at++ = '-';
-        *at++ = "0123456789abcdef"[bytes[i] >> 4];
-        *at++ = "0123456789abcdef"[bytes[i] & 15];
+        at = hex_encode(slice_of(bytes + i, 2), at);
     }
-    datum_set_text(d, DATUM_STRING, tree_copy(b, slice_of(text, sizeof text)));
+    datum_set_text(d, DATUM_STRING, tree_copy(b, slice_str(text)));
 }
 
 const struct datum *datum_member(const struct datum *object, struct slice name)

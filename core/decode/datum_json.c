@@ -17,16 +17,6 @@ static const char escape_letters[] = "\"\\/bfnrt", escape_meanings[] = "\"\\/\b\
 
 // ---- parsing
 
-// The value of "\uXXXX" at this position; -1 if something else is there.
-static int32_t escaped_unit(struct slice text, size_t at)
-{
-    char digits[5] = "";
-    if (at + 6 > text.len || text.data[at] != '\\' || text.data[at + 1] != 'u')
-        return -1;
-    memcpy(digits, text.data + at + 2, 4);
-    return strspn(digits, "0123456789abcdefABCDEF") == 4 ? (int32_t)strtol(digits, NULL, 16) : -1;
-}
-
 static const char *escaped_letter(struct slice text, size_t at)
 {
     return at + 1 < text.len ? memchr(escape_letters, text.data[at + 1], sizeof escape_letters - 1) : NULL;
@@ -42,14 +32,12 @@ size_t json_unescape(struct slice text, size_t at, size_t len, struct strbuf *ou
         at += plain;
         if (!backslash)
             break;
-        int32_t unit = escaped_unit(text, at), low = unit >> 10 == 0x36 ? escaped_unit(text, at + 6) : -1;
+        uint32_t code_point = 0;
+        size_t escape_len = unicode_read_escape(text, at, &code_point);
         const char *letter = escaped_letter(text, at);
-        if (low >> 10 == 0x37) { // a surrogate pair
-            unicode_add(out, (uint32_t)(0x10000 + ((unit & 0x3ff) << 10 | (low & 0x3ff))));
-            at += 12;
-        } else if (unit >= 0) {
-            unicode_add(out, unit >> 11 == 0x1b ? 0xfffd : (uint32_t)unit);
-            at += 6;
+        if (escape_len > 0) {
+            unicode_add(out, code_point);
+            at += escape_len;
         } else {
             strbuf_add_char(out, letter ? escape_meanings[letter - escape_letters] : '\\');
             at += letter ? 2 : 1;
@@ -149,7 +137,7 @@ static struct slice take_string(struct tree_builder *b, struct slice *in)
     for (; len < in->len && in->data[len] != '"' && in->data[len] >= ' '; len++) {
         if (in->data[len] != '\\')
             continue;
-        if (!escaped_letter(*in, len) && escaped_unit(*in, len) < 0)
+        if (!escaped_letter(*in, len) && unicode_read_escape(*in, len, &(uint32_t){0}) == 0)
             break;
         escaped = true;
         len++;

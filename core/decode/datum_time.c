@@ -2,21 +2,11 @@
 // Writes dates and times from their counts.
 #include "core/decode/datum_time.h"
 
+#include "core/base/time_text.h"
+
 #define DAY_SECONDS 86400
 #define FIRST_DAY (-719162) // 0001-01-01, in days since 1970
 #define LAST_DAY 2932896    // 9999-12-31
-
-// Counts from 0000-03-01, so that a leap day is the last of its year, and 400 years have 146,097 days.
-struct calendar_date calendar_date_of(int64_t days_since_1970)
-{
-    int64_t days = days_since_1970 + 719468, century = (4 * days + 3) / 146097;
-    days -= 146097 * century / 4;
-    int64_t year = (4 * days + 3) / 1461;
-    days -= 1461 * year / 4;
-    int64_t month = (5 * days + 2) / 153; // since March
-    return (struct calendar_date){100 * century + year + (month >= 10), (month + 2) % 12 + 1,
-                                  days - (153 * month + 2) / 5 + 1};
-}
 
 static char *put_digits(char *at, int64_t value, int count, char after)
 {

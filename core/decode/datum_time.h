@@ -5,11 +5,6 @@
 
 #include "core/decode/datum.h"
 
-struct calendar_date {
-    int64_t year, month, day;
-};
-struct calendar_date calendar_date_of(int64_t days_since_1970); // from the year 1 on
-
 // Turns an integer that means a date, a time of day or an instant into text. Any other node stays as it is,
 // and so does a number that is no such time.
 void datum_spell_time(struct tree_builder *b, struct datum *d, bool names_utc);

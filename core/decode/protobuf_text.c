@@ -8,11 +8,11 @@
 
 #include "core/base/bytes.h"
 #include "core/base/strbuf.h"
+#include "core/base/unicode.h"
 #include "core/decode/descriptor.h"
 #include "core/decode/protobuf.h"
 
 #define STATEMENT_BYTES 64 // what one costs beyond its text
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 struct parser {
     struct tree_builder *b;
@@ -456,9 +456,7 @@ struct slice proto_translate(struct tree_builder *b, struct slice text)
 {
     struct parser p = {b, text, SLICE_LIT("")};
     struct scope file = {.is_file = true};
-    if (text.len >= strlen(BYTE_ORDER_MARK) &&
-        memcmp(text.data, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0)
-        (void)tree_take(b, &p.rest, strlen(BYTE_ORDER_MARK));
+    p.rest = unicode_without_utf8_mark(text);
     (void)advance(&p);
     while (p.token.len > 0 && tree_spend(b, STATEMENT_BYTES)) {
         if (is_next(&p, "service"))

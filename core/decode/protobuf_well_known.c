@@ -6,7 +6,7 @@
 
 #include <ctype.h>
 
-#include "core/decode/datum_time.h"
+#include "core/base/time_text.h"
 #include "core/decode/meaning.h"
 
 #define PROTOBUF "google.protobuf."

@@ -11,6 +11,7 @@
 
 #include "core/base/base64.h"
 #include "core/base/bytes.h"
+#include "core/base/url.h"
 #include "core/decode/datum_json.h"
 
 #define REFERENCES_MAX 100
@@ -87,10 +88,8 @@ static int ask(struct loading *l, const char *path, const struct datum **out)
 static const char *escape(struct loading *l, struct slice subject)
 {
     struct strbuf escaped = {0};
-    for (size_t i = 0; i < subject.len && tree_spend(&l->b, 6); i++) {
-        uint8_t c = subject.data[i];
-        strbuf_printf(&escaped, isalnum(c) || c == '-' || c == '_' || c == '.' ? "%c" : "%%%02X", c);
-    }
+    if (tree_spend(&l->b, 6 * subject.len))
+        url_encode(&escaped, subject, "");
     const char *text = arena_printf(l->b.arena, SLICE_FMT, SLICE_ARG(strbuf_slice(&escaped)));
     strbuf_fini(&escaped);
     return text;

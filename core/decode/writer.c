@@ -10,6 +10,7 @@
 
 #include "core/base/base64.h"
 #include "core/base/bytes.h"
+#include "core/base/hex.h"
 #include "core/decode/datum_json.h"
 #include "core/decode/meaning.h"
 
@@ -164,20 +165,13 @@ bool json_is_infinite(const struct datum *d)
 
 bool uuid_from_hex(struct slice text, uint8_t out[16])
 {
-    static const char shape[] = "00000000-0000-0000-0000-000000000000";
     memset(out, 0, 16);
-    if (text.len != strlen(shape))
+    if (text.len != 36)
         return false;
-    for (size_t i = 0; i < text.len; i++)
-        if (shape[i] == '-' ? text.data[i] != '-' : !isxdigit(text.data[i]))
+    const uint8_t *at = text.data;
+    for (int i = 0; i < 16; i += 2, at += 4)
+        if ((i >= 4 && i <= 10 && *at++ != '-') || !hex_decode(slice_of(at, 4), out + i))
             return false;
-    for (size_t i = 0, digits = 0; i < text.len; i++) {
-        int c = tolower(text.data[i]);
-        if (c == '-')
-            continue;
-        out[digits / 2] = (uint8_t)(out[digits / 2] << 4 | (isdigit(c) ? c - '0' : c - 'a' + 10));
-        digits++;
-    }
     return true;
 }
 

@@ -6,6 +6,7 @@
 #include "core/config/check.h"
 #include "core/monitor/monitor_priv.h"
 #include "core/monitor/reply.h"
+#include "core/security/scram.h"
 
 #define CREDENTIALS_BYTES_MAX (4 * HTTP_TOKEN_BYTES_MAX) // user name and token, in base64
 
@@ -50,15 +51,6 @@ static bool access_is_possible(const struct http_config *c)
     return c->console == CONSOLE_OPEN || (c->console == CONSOLE_AUTO && (c->token.len > 0 || c->loopback));
 }
 
-// The time depends only on the length of the guess.
-static bool same_secret(struct slice secret, struct slice guess)
-{
-    volatile size_t difference = secret.len ^ guess.len;
-    for (size_t i = 0; i < guess.len; i++)
-        difference |= guess.data[i] ^ secret.data[i % secret.len];
-    return difference == 0;
-}
-
 static bool has_token(struct slice token, const char *header)
 {
     uint8_t decoded[BASE64_DECODED_BYTES(CREDENTIALS_BYTES_MAX)];
@@ -66,12 +58,12 @@ static bool has_token(struct slice token, const char *header)
     if (!header || strlen(header) > CREDENTIALS_BYTES_MAX)
         return false;
     if (strncasecmp(header, "Bearer ", 7) == 0)
-        return same_secret(token, slice_str(header + 7));
+        return scram_equal(token, slice_str(header + 7));
     if (strncasecmp(header, "Basic ", 6) != 0 ||
         !base64_decode(BASE64_STANDARD, slice_str(header + 6), decoded, &len))
         return false;
     const uint8_t *colon = memchr(decoded, ':', len);
-    return colon && same_secret(token, slice_of(colon + 1, len - (size_t)(colon + 1 - decoded)));
+    return colon && scram_equal(token, slice_of(colon + 1, len - (size_t)(colon + 1 - decoded)));
 }
 
 // ACLs hide names from those who have no right to them, and a scraper has no login that ACLs could judge. So

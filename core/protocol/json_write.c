@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // JSON form of a message: from C struct to jansson values.
+#include "core/base/unicode.h"
 #include "core/protocol/json.h"
 
 #include <math.h>
@@ -11,28 +12,14 @@
 
 static json_t *struct_json(const struct kp_message_type *t, unsigned program, const uint8_t *s);
 
-// Length of the well-formed UTF-8 sequence at `p`; 0: none.
-static size_t sequence_length(const uint8_t *p, size_t left)
-{
-    for (size_t n = 1; n <= 4 && n <= left; n++)
-        if (slice_is_utf8(slice_of(p, n)))
-            return n;
-    return 0;
-}
-
 // Text that is not UTF-8: each bad byte becomes the replacement character.
 static json_t *repaired_text(struct slice s)
 {
-    char *text = mem_alloc(3 * s.len);
-    size_t len = 0;
-    for (size_t i = 0; i < s.len;) {
-        size_t n = sequence_length(s.data + i, s.len - i);
-        memcpy(text + len, n ? (const char *)s.data + i : "\xef\xbf\xbd", n ? n : 3);
-        len += n ? n : 3;
-        i += n ? n : 1;
-    }
-    json_t *json = json_stringn(text, len);
-    mem_free(text);
+    struct strbuf text = {0};
+    for (size_t at = 0; at < s.len;)
+        unicode_add(&text, unicode_next(s, &at));
+    json_t *json = json_stringn(strbuf_text(&text), text.len);
+    strbuf_fini(&text);
     return json;
 }
 

@@ -2,6 +2,7 @@
 // Gets access tokens from a file or by the client credentials grant, or makes unsecured ones for tests.
 #include "core/security/oauth_client.h"
 
+#include "core/base/url.h"
 #include "core/config/check.h"
 #include "core/security/jwt.h"
 #include "core/security/scan.h"
@@ -36,13 +37,10 @@ static const char *key_or_option(const struct sasl_config *c, const char *key, c
     return value ? value : jaas_option(c->jaas, option);
 }
 
-static const char *url_encode(struct arena *arena, const char *text)
+static const char *escaped(struct arena *arena, const char *text)
 {
     struct strbuf encoded = {0};
-    for (const uint8_t *at = (const uint8_t *)text; *at; at++) {
-        bool plain = scan_is_letter(*at) || scan_is_digit(*at) || strchr("-._", *at);
-        strbuf_printf(&encoded, plain ? "%c" : "%%%02X", *at);
-    }
+    url_encode(&encoded, slice_str(text), "");
     const char *copy = arena_dup(arena, strbuf_text(&encoded), encoded.len + 1);
     strbuf_fini(&encoded);
     return copy;
@@ -58,11 +56,11 @@ static int add_client_credentials(const struct sasl_config *c, struct sasl_fetch
                        KEY "token.endpoint.url needs " KEY "client.credentials.client.id and " KEY
                            "client.credentials.client.secret; Kraft does not support assertions");
     bool encode = sasl_config_flag(c, KEY "header.urlencode");
-    request->user = encode ? url_encode(c->arena, id) : id;
-    request->password = encode ? url_encode(c->arena, secret) : secret;
+    request->user = encode ? escaped(c->arena, id) : id;
+    request->password = encode ? escaped(c->arena, secret) : secret;
     request->form = "grant_type=client_credentials";
     if (scope)
-        request->form = arena_printf(c->arena, "%s&scope=%s", request->form, url_encode(c->arena, scope));
+        request->form = arena_printf(c->arena, "%s&scope=%s", request->form, escaped(c->arena, scope));
     return 0;
 }
 

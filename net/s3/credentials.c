@@ -19,6 +19,7 @@
 #define EARLY_US (15 * 60 * SECOND_US) // before the expiry
 #define LIFETIME_MS_MAX ((time_ms)24 * 3600 * 1000)
 #define WAIT_US 20000 // between looks at another thread's refresh
+#define NO_BREAK_SPACE "\xc2\xa0"
 
 struct credentials_cache {
     const struct store_config *config;
@@ -62,6 +63,9 @@ int credentials__set(struct credentials *out, struct slice access_key, struct sl
     if (access_key.len == 0 || secret_key.len == 0)
         return err_set(msg, ERR_LOGIN, "the %s is missing",
                        access_key.len == 0 ? "access key" : "secret key");
+    if (memmem(access_key.data, access_key.len, NO_BREAK_SPACE, 2) ||
+        memmem(secret_key.data, secret_key.len, NO_BREAK_SPACE, 2))
+        return err_set(msg, ERR_LOGIN, "a key has a no-break space, as text from a web page may; remove it");
     out->expires = 0;
     if (!copy_word(out->access_key, sizeof out->access_key, access_key) ||
         !copy_word(out->secret_key, sizeof out->secret_key, secret_key) ||

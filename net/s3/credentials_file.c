@@ -4,9 +4,9 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "core/base/unicode.h"
 #include "core/config/check.h"
 #include "net/s3/credentials.h"
+#include "net/whole_file.h"
 
 #define FILE_BYTES_MAX ((size_t)1 << 20)
 #define PROPERTY "rsm.config.storage.aws."
@@ -26,16 +26,7 @@ static const struct {
 
 int credentials__read_file(const char *path, struct strbuf *out, struct errmsg *msg)
 {
-    strbuf_clear(out);
-    FILE *f = fopen(path, "rbe");
-    if (!f)
-        return err_set(msg, ERR_LOGIN, "%s cannot be read: %s", path, strerror(errno));
-    char piece[4096];
-    while (!feof(f) && !ferror(f) && out->len <= FILE_BYTES_MAX)
-        strbuf_add(out, piece, fread(piece, 1, sizeof piece, f));
-    int error = ferror(f) ? errno : feof(f) ? 0 : EFBIG;
-    (void)fclose(f);
-    unicode_decode_file(out);
+    int error = whole_file_read_text(fopen(path, "re"), FILE_BYTES_MAX, out);
     return error ? err_set(msg, ERR_LOGIN, "%s cannot be read: %s", path, strerror(error)) : 0;
 }
 

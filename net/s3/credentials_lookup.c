@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Temporary credentials from the network: STS for a web identity, a container's agent, or IMDSv2. Only
 // kraft.store.credentials.lookup turns these on.
+#include "core/base/url.h"
 #include "core/config/check.h"
 #include "net/s3/credentials.h"
 #include "net/s3/xml.h"
@@ -135,11 +136,11 @@ static int from_web_identity(struct lookup *l, struct credentials *out)
         return err;
     struct strbuf form = {0};
     strbuf_add_str(&form, "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=");
-    http_encode(&form, role, "");
+    url_encode(&form, slice_str(role), "");
     strbuf_add_str(&form, "&RoleSessionName=");
-    http_encode(&form, session_name ? session_name : "kraft", "");
+    url_encode(&form, slice_str(session_name ? session_name : "kraft"), "");
     strbuf_add_str(&form, "&WebIdentityToken=");
-    http_encode(&form, token, "");
+    url_encode(&form, slice_str(token), "");
     const char *url = c->lookup_endpoint
                           ? c->lookup_endpoint
                           : arena_printf(&l->arena, "https://sts.%s.amazonaws.com%s", c->region,
@@ -186,7 +187,7 @@ static int from_instance(struct lookup *l, struct credentials *out)
     strbuf_printf(&url, "%s/latest/meta-data/iam/security-credentials/", endpoint);
     err = ask(l, "GET", url.data, header, NULL);
     if (err == 0) {
-        http_encode(&url, first_line(l), "+=,@"); // the name of the instance's role
+        url_encode(&url, slice_str(first_line(l)), "+=,@"); // the name of the instance's role
         err = ask(l, "GET", url.data, header, NULL);
     }
     strbuf_fini(&url);

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # expat is loaded at run time, so only its headers are used here.
-store_deps = [http_client_dep, library_dep, storage_dep, config_dep, crypto_dep, jansson_dep, threads_dep]
+store_deps = [http_client_dep, library_dep, whole_file_dep, storage_dep, config_dep, crypto_dep, jansson_dep, threads_dep]
 store_lib = static_library('store', files(
     '../store_open.c',
     'aws_settings.c',

@@ -8,6 +8,7 @@
 
 #include "core/base/backoff.h"
 #include "core/base/mem.h"
+#include "core/base/url.h"
 #include "net/s3/sigv4.h"
 #include "net/s3/xml.h"
 
@@ -181,7 +182,7 @@ static const char *encoded_path(const struct s3_request *r, struct arena *arena)
     if (r->key || path.len == 0)
         strbuf_add_char(&path, '/');
     if (r->key) {
-        http_encode(&path, r->s3->prefix, "/");
+        url_encode(&path, slice_str(r->s3->prefix), "/");
         strbuf_add_str(&path, r->key);
     }
     const char *copy = arena_printf(arena, "%s", path.data);

@@ -7,9 +7,11 @@
 #include <stdio.h>
 
 #include "core/base/base64.h"
+#include "core/base/hex.h"
 #include "core/base/lock_rank.h"
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/base/url.h"
 #include "core/config/check.h"
 #include "net/s3/aws_settings.h"
 #include "net/s3/s3_request.h"
@@ -66,7 +68,7 @@ static int add_checksum(struct s3_request *r, char text[SIGV4_HASH_BYTES], struc
     if (md5)
         (void)base64_encode(BASE64_STANDARD, slice_of(digest, MD5_BYTES), text);
     else
-        sigv4_hex(digest, text);
+        (void)hex_encode(slice_of(digest, SIGV4_HASH_BYTES / 2), text);
     r->content_md5 = md5 ? text : NULL;
     r->payload_hash = md5 ? "UNSIGNED-PAYLOAD" : text;
     return 0;
@@ -205,7 +207,7 @@ static const char *decode_key(struct page *p, const char *text)
     const char *found = NULL;
     for (const char *plus = " +"; *plus && !found; plus++) {
         strbuf_clear(&key);
-        http_decode(&key, text, *plus);
+        url_decode(&key, slice_str(text), *plus);
         const char *decoded = strbuf_text(&key);
         if (strlen(decoded) == key.len && strncmp(decoded, p->prefix, strlen(p->prefix)) == 0)
             found = decoded;
@@ -245,14 +247,14 @@ static int read_page(struct s3_store *s3, enum store_depth depth, const struct s
     struct strbuf query = {0}, text = {0};
     if (token->len > 0) {
         strbuf_add_str(&query, "continuation-token=");
-        http_encode(&query, token->data, "");
+        url_encode(&query, slice_str(token->data), "");
         strbuf_add_char(&query, '&');
     }
     // Without the encoding, another program's key with a control character would make the XML invalid.
     strbuf_printf(&query,
                   "%sencoding-type=url&list-type=2&prefix=", depth == STORE_CHILDREN ? "delimiter=%2F&" : "");
-    http_encode(&query, page->prefix, "");
-    http_encode(&query, page->directory, "");
+    url_encode(&query, slice_str(page->prefix), "");
+    url_encode(&query, slice_str(page->directory), "");
     struct s3_request r = {.s3 = s3, .call = call, .operation = STORE_LIST, .query = query.data};
     int err = s3_request_run(&r, &(struct http_response){.text = &text, .bytes_max = PAGE_BYTES_MAX}, msg);
     if (err == ERR_NOTFOUND ||

@@ -6,19 +6,11 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 
+#include "core/base/hex.h"
+
 #define ALGORITHM "AWS4-HMAC-SHA256"
 #define DIGEST_BYTES 32
 #define DATE_BYTES 8 // at the start of the time
-
-void sigv4_hex(const uint8_t digest[DIGEST_BYTES], char out[SIGV4_HASH_BYTES])
-{
-    static const char digits[] = "0123456789abcdef";
-    for (size_t i = 0; i < DIGEST_BYTES; i++) {
-        out[2 * i] = digits[digest[i] >> 4];
-        out[2 * i + 1] = digits[digest[i] & 15];
-    }
-    out[SIGV4_HASH_BYTES - 1] = '\0';
-}
 
 static bool hash_request(const struct sigv4_request *r, const char *signed_names, char out[SIGV4_HASH_BYTES])
 {
@@ -30,7 +22,7 @@ static bool hash_request(const struct sigv4_request *r, const char *signed_names
     uint8_t digest[DIGEST_BYTES] = {0};
     bool ok = EVP_Digest(text.data, text.len, digest, NULL, EVP_sha256(), NULL) == 1;
     strbuf_fini(&text);
-    sigv4_hex(digest, out);
+    (void)hex_encode(slice_of(digest, sizeof digest), out);
     return ok;
 }
 
@@ -50,7 +42,7 @@ static bool sign_text(const struct sigv4_request *r, struct slice text, char out
         strbuf_add(&key, digest, sizeof digest);
     }
     strbuf_fini(&key);
-    sigv4_hex(digest, out);
+    (void)hex_encode(slice_of(digest, sizeof digest), out);
     return ok;
 }
 

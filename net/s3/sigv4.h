@@ -29,6 +29,4 @@ struct sigv4_request {
 // Appends the value of the Authorization header. False: OpenSSL offers no SHA-256.
 bool sigv4_sign(const struct sigv4_request *request, struct strbuf *out);
 
-void sigv4_hex(const uint8_t digest[32], char out[SIGV4_HASH_BYTES]);
-
 #endif

@@ -19,6 +19,7 @@
 #include "core/config/check.h"
 #include "core/config/java_options.h"
 #include "core/security/scan.h"
+#include "net/whole_file.h"
 
 #define FILES_MAX 256             // with those that are included, which ends a cycle
 #define FILE_BYTES_MAX (1u << 20) // a larger file is left to the library
@@ -162,19 +163,6 @@ static bool add_line(struct rewriter *r, struct slice raw, struct strbuf *out)
     return true;
 }
 
-static bool read_file(const char *path, struct strbuf *text)
-{
-    FILE *file = fopen(path, "re");
-    if (!file)
-        return false;
-    char piece[4096];
-    while (text->len <= FILE_BYTES_MAX && !feof(file) && !ferror(file))
-        strbuf_add(text, piece, fread(piece, 1, sizeof piece, file));
-    bool whole = feof(file);
-    (void)fclose(file);
-    return whole;
-}
-
 // The path itself, or that of a rewritten copy.
 static const char *usable_file(struct rewriter *r, const char *path)
 {
@@ -182,7 +170,7 @@ static const char *usable_file(struct rewriter *r, const char *path)
     if (++r->files > FILES_MAX) {
         r->err = err_set(r->msg, ERR_INVALID, "krb5.conf has over %d includes: does %s include itself?",
                          FILES_MAX, path);
-    } else if (read_file(path, &text)) {
+    } else if (whole_file_read(fopen(path, "re"), FILE_BYTES_MAX, &text) == 0) {
         bool changed = strchr(path, ':'); // which separates the files of KRB5_CONFIG
         for (struct slice rest = strbuf_slice(&text); rest.len > 0; (void)scan_prefix(&rest, "\n"))
             changed |= add_line(r, scan_until(&rest, '\n'), &copy);

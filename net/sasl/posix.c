@@ -19,6 +19,7 @@
 #include "net/sasl/mit.h"
 #include "net/tls/keystore.h"
 #include "net/tls/settings.h"
+#include "net/whole_file.h"
 
 #define RSA_BITS_MIN 2048 // RFC 7518, section 3.3
 
@@ -52,14 +53,7 @@ static void load_cjose(void)
 
 static int fetch_file(const char *path, struct strbuf *out, struct errmsg *msg)
 {
-    FILE *file = fopen(path, "re");
-    if (!file)
-        return err_set(msg, ERR_IO, "%s: %s", path, strerror(errno));
-    char piece[4096];
-    for (size_t len; out->len <= SASL_DOCUMENT_BYTES_MAX && (len = fread(piece, 1, sizeof piece, file)) > 0;)
-        strbuf_add(out, piece, len);
-    int failure = ferror(file) ? errno : out->len > SASL_DOCUMENT_BYTES_MAX ? EFBIG : 0;
-    (void)fclose(file);
+    int failure = whole_file_read(fopen(path, "re"), SASL_DOCUMENT_BYTES_MAX, out);
     return failure ? err_set(msg, ERR_IO, "%s: %s", path, strerror(failure)) : 0;
 }
 

@@ -5,6 +5,7 @@
 #include <fnmatch.h>
 #include <strings.h>
 
+#include "core/base/line.h"
 #include "core/base/mem.h"
 #include "core/base/unicode.h"
 #include "core/config/check.h"
@@ -26,6 +27,7 @@ static const char *const librdkafka_keys[] = {"sasl.username",
                                               "sasl.password",
                                               "sasl.mechanisms",
                                               "sasl.kerberos.keytab",
+                                              "sasl.kerberos.principal",
                                               "metadata.broker.list",
                                               "sasl.oauthbearer.client.id",
                                               "sasl.oauthbearer.client.secret",
@@ -52,63 +54,86 @@ static bool has_any(const struct config_values *values, const char *const *patte
     return false;
 }
 
-// librdkafka's files have no escapes and no encoding, and blanks around a value do not count. That applies to
-// its own keys, and to all keys of a file that is for it alone. A PEM value needs Java's rules for its lines.
-static bool take_literal(struct slice line, bool all_keys, struct config_values *values)
+// A file is read in two ways, and each key has one of them. librdkafka's own keys have its rules: UTF-8, no
+// escapes, and no blanks around a value. All other keys have Java's, and so does a PEM value, which needs
+// them for its lines.
+struct reading {
+    struct config_values *values;
+    struct strbuf for_java; // the lines that are left to Java's parser, with their numbers unchanged
+    struct errmsg doubt;    // about the first of those that librdkafka would read differently; empty if none
+};
+
+// \uXXXX does not count, because nobody writes that for librdkafka.
+static bool depends_on_rules(struct slice value)
+{
+    for (size_t i = 0; i < value.len; i++)
+        if (value.data[i] >= 0x80 ||
+            (value.data[i] == '\\' && unicode_read_escape(value, i, &(uint32_t){0}) == 0))
+            return true;
+    return false;
+}
+
+// Sets *taken if the line has one of librdkafka's own keys. Messages leave out the value, which may be a
+// secret.
+static int read_entry(struct reading *r, struct slice line, unsigned number, bool *taken, struct errmsg *msg)
 {
     const uint8_t *equals = memchr(line.data, '=', line.len);
     if (!equals)
-        return false;
+        return 0;
     size_t at = (size_t)(equals - line.data);
     char *key = slice_dup_str(config_trim(slice_of(line.data, at)));
-    bool literal = *key && !strpbrk(key, "#! \t:") && fnmatch("*.pem", key, 0) != 0 &&
-                   (all_keys || client_properties_match(key, librdkafka_keys));
     struct slice value = config_trim(slice_of(equals + 1, line.len - at - 1));
-    struct strbuf latin1 = {0};
-    for (size_t i = 0; i < value.len; i++)
-        unicode_add(&latin1, value.data[i]);
-    if (literal)
-        set(values, key, slice_is_utf8(value) ? value : strbuf_slice(&latin1));
-    strbuf_fini(&latin1);
+    int rc = 0;
+    *taken = client_properties_match(key, librdkafka_keys);
+    if (*taken && !slice_is_utf8(value))
+        rc = err_set(msg, ERR_INVALID, "line %u: the value of %s is not UTF-8; save the file as UTF-8",
+                     number, key);
+    else if (*taken)
+        set(r->values, key, value);
+    else if (!r->doubt.text[0] && !strpbrk(key, "#! \t:") && fnmatch("*.pem", key, 0) != 0 &&
+             depends_on_rules(value))
+        (void)err_set(&r->doubt, ERR_INVALID,
+                      "line %u: Java and librdkafka read the value of %s differently. Write a backslash as "
+                      "\\u005c, and a character outside ASCII as \\uXXXX",
+                      number, AUDIT_TEXT(slice_str(key)));
     mem_free(key);
-    return literal;
-}
-
-// The lines that are not literal go to Java's parser, with their numbers unchanged.
-static int parse(struct slice text, bool all_keys, struct config_values *values, struct errmsg *msg)
-{
-    struct strbuf rest = {0};
-    bool continued = false;
-    for (size_t at = 0; at < text.len; at++) {
-        const uint8_t *end = memchr(text.data + at, '\n', text.len - at);
-        struct slice line = slice_of(text.data + at, end ? (size_t)(end - text.data) - at : text.len - at);
-        struct slice bare = config_trim(line);
-        if (continued || !take_literal(line, all_keys, values)) {
-            strbuf_add_slice(&rest, line);
-            continued = bare.len > 0 && bare.data[0] != '#' && bare.data[bare.len - 1] == '\\';
-        }
-        strbuf_add_char(&rest, '\n');
-        at += line.len;
-    }
-    int rc = config_values_add_file(values, strbuf_slice(&rest), msg);
-    strbuf_fini(&rest);
     return rc;
 }
 
+static int read_lines(struct reading *r, struct slice text, struct errmsg *msg)
+{
+    bool continued = false;
+    for (unsigned number = 1; text.len > 0; number++) {
+        struct slice line = line_take(&text), bare = config_trim(line);
+        bool taken = false;
+        int rc = continued ? 0 : read_entry(r, line, number, &taken, msg);
+        if (rc != 0)
+            return rc;
+        if (!taken) {
+            strbuf_add_slice(&r->for_java, line);
+            continued = bare.len > 0 && bare.data[0] != '#' && bare.data[bare.len - 1] == '\\';
+        }
+        strbuf_add_char(&r->for_java, '\n');
+    }
+    return config_values_add_file(r->values, strbuf_slice(&r->for_java), msg);
+}
+
+// Both libraries know keys such as ssl.key.password. Java's rules would drop the backslash of a password that
+// was written for librdkafka. So such a value is refused beside librdkafka's keys, unless the file has Java's
+// too.
 static int read_file(const char *path, struct config_values *values, struct errmsg *msg)
 {
     struct strbuf text = {0};
-    struct config_values keys;
-    config_values_init(&keys);
+    struct reading r = {.values = values};
     int rc = load_text_file(path, &text, msg);
     if (rc == 0) {
-        unicode_decode_file(&text);
-        (void)parse(strbuf_slice(&text), true, &keys, msg);
-        bool all_keys = has_any(&keys, librdkafka_keys) && !has_any(&keys, java_keys);
-        if ((rc = parse(strbuf_slice(&text), all_keys, values, msg)) != 0)
+        rc = read_lines(&r, strbuf_slice(&text), msg);
+        if (r.doubt.text[0] && has_any(values, librdkafka_keys) && !has_any(values, java_keys))
+            rc = err_set(msg, ERR_INVALID, "%s", r.doubt.text);
+        if (rc != 0)
             err_prefix(msg, "%s", path);
     }
-    config_values_fini(&keys);
+    strbuf_fini(&r.for_java);
     strbuf_fini(&text);
     return rc;
 }
@@ -161,8 +186,10 @@ static int inline_file(struct config_values *values, const char *from, const cha
     return rc;
 }
 
-static void add_quoted(struct strbuf *entry, const char *option, struct slice value)
+// A provider may have read the value from a file of its own. As in a password file, the first line counts.
+static void add_quoted(struct strbuf *entry, const char *option, struct slice text)
 {
+    struct slice value = line_take(&text);
     strbuf_printf(entry, " %s=\"", option);
     for (size_t i = 0; i < value.len; i++) {
         if (value.data[i] < ' ' || value.data[i] == '"' || value.data[i] == '\\')
@@ -220,10 +247,12 @@ int client_properties_load(const char *path, struct config_values *values, struc
     int rc = read_file(path, values, msg);
     if (rc != 0 || (rc = config_providers_resolve(values, msg)) != 0)
         return rc;
-    for (size_t i = 0; i < values->count; i++)
-        if (config_has_reference(values->items[i]->value))
-            settings_review_warn(review, "the client property %s " CONFIG_REFERENCE_ADVICE,
-                                 AUDIT_TEXT(values->items[i]->key));
+    for (size_t i = 0; i < values->count; i++) {
+        const char *advice = config_value_advice(values->items[i]->value);
+        if (advice)
+            settings_review_warn(review, "the client property %s %s", AUDIT_TEXT(values->items[i]->key),
+                                 advice);
+    }
     client_keys_review(values, review);
     return client_properties_translate(values, review, msg);
 }

@@ -8,7 +8,6 @@
 #include <regex.h>
 #include <stdlib.h>
 
-#include "core/base/unicode.h"
 #include "core/config/check.h"
 #include "core/config/key.h"
 #include "core/config/mirror_config.h"
@@ -72,7 +71,6 @@ static int from_directory(const struct reference *r, struct strbuf *out, struct 
 {
     struct strbuf text = {0};
     int rc = read_allowed(r, arena_printf(r->arena, "%s/%s", r->path, r->key), &text, msg);
-    unicode_decode_file(&text);
     strbuf_add_slice(out, strbuf_slice(&text));
     strbuf_fini(&text);
     return rc;

@@ -2,28 +2,22 @@
 // The system calls behind a node's configuration: files, environment and host name.
 #include "tools/cli/load_config.h"
 
-#include <errno.h>
 #include <limits.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <unistd.h>
 
+#include "core/base/unicode.h"
 #include "core/security/audit.h"
 #include "core/security/void_rules.h"
+#include "net/whole_file.h"
 #include "tools/cli/named_file.h"
 
 #define FILE_BYTES_MAX (8u << 20)
 
 int load_text_file(const char *path, struct strbuf *out, struct errmsg *msg)
 {
-    FILE *f = named_file_stream(path);
-    if (!f)
-        return err_set(msg, ERR_IO, "%s cannot be read: %s", path, strerror(errno));
-    char piece[4096];
-    while (!feof(f) && !ferror(f) && out->len <= FILE_BYTES_MAX)
-        strbuf_add(out, piece, fread(piece, 1, sizeof piece, f));
-    int error = ferror(f) ? errno : feof(f) ? 0 : EFBIG;
-    (void)fclose(f);
+    int error = whole_file_read_text(named_file_stream(path), FILE_BYTES_MAX, out);
     return error ? err_set(msg, ERR_IO, "%s cannot be read: %s", path, strerror(error)) : 0;
 }
 
@@ -72,13 +66,39 @@ static void set_host_name(struct server_config *c, const struct config_warn *w)
     freeaddrinfo(found);
 }
 
-static void warn_of_references(const struct config_values *values, const struct config_warn *w)
+// Whether the characters, taken as bytes of ISO-8859-1, spell other characters in UTF-8.
+static bool was_saved_as_utf8(struct slice value)
+{
+    struct strbuf bytes = {0};
+    uint32_t c = 0;
+    for (size_t at = 0; at < value.len && (c = unicode_next(value, &at)) <= UINT8_MAX;)
+        strbuf_add_char(&bytes, (char)c);
+    bool was = c <= UINT8_MAX && bytes.len < value.len && slice_is_utf8(strbuf_slice(&bytes));
+    strbuf_fini(&bytes);
+    return was;
+}
+
+const char *config_value_advice(struct slice value)
+{
+    if (config_has_reference(value))
+        return "has an unresolved reference, which is taken as plain text: write ${PROVIDER:NAME} and list "
+               "the "
+               "provider in config.providers";
+    if (was_saved_as_utf8(value))
+        return "seems to be UTF-8, but is read as ISO-8859-1, as Kafka reads it: if you mean other "
+               "characters, "
+               "write them as \\uXXXX";
+    return NULL;
+}
+
+static void warn_of_values(const struct config_values *values, const struct config_warn *w)
 {
     for (size_t i = 0; i < values->count; i++) {
         struct errmsg text;
-        if (!config_has_reference(values->items[i]->value))
+        const char *advice = config_value_advice(values->items[i]->value);
+        if (!advice)
             continue;
-        (void)err_set(&text, ERR_INVALID, "%s " CONFIG_REFERENCE_ADVICE, AUDIT_TEXT(values->items[i]->key));
+        (void)err_set(&text, ERR_INVALID, "%s %s", AUDIT_TEXT(values->items[i]->key), advice);
         w->warn(w->data, text.text);
     }
 }
@@ -107,7 +127,7 @@ int load_config(const char *path, const char *const *overrides, unsigned overrid
     config_values_add_environment(&values, environ);
     rc = rc ? rc : config_providers_resolve(&values, msg);
     if (rc == 0)
-        warn_of_references(&values, warn);
+        warn_of_values(&values, warn);
     rc = rc ? rc : server_config_make(&values, warn, out, msg);
     config_values_fini(&values);
     if (rc == 0)

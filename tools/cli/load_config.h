@@ -11,15 +11,14 @@
 int load_config(const char *path, const char *const *overrides, unsigned overrides_count,
                 const struct config_warn *warn, struct server_config **out, struct errmsg *msg);
 
-int load_text_file(const char *path, struct strbuf *out, struct errmsg *msg);            // appends; ERR_IO
+int load_text_file(const char *path, struct strbuf *out, struct errmsg *msg);            // as UTF-8; ERR_IO
 int load_properties(const char *path, struct config_values *values, struct errmsg *msg); // adds to them
 
 // Replaces ${PROVIDER:[PATH:]KEY} for the providers in config.providers (config_providers.c). ERR_INVALID.
 int config_providers_resolve(struct config_values *values, struct errmsg *msg);
-// Whether a value still has something like ${env:NAME} or ${NAME}. The advice follows the key's name.
+// Whether a value still has something like ${env:NAME} or ${NAME}.
 bool config_has_reference(struct slice value);
-#define CONFIG_REFERENCE_ADVICE                                                                              \
-    "has an unresolved reference, which is taken as plain text: write ${PROVIDER:NAME} and list the "        \
-    "provider in config.providers"
+// NULL, or why a value may not mean what its author thinks. The text follows the key's name in a warning.
+const char *config_value_advice(struct slice value);
 
 #endif

@@ -6,6 +6,8 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "core/base/unicode.h"
+
 struct guarded_stream {
     FILE *terminal;
     struct strbuf pending; // the start of a character that the last write cut off
@@ -21,9 +23,8 @@ void terminal_escape(struct strbuf *out, struct slice text, const char *allowed)
 {
     for (size_t i = 0, width = 0; i < text.len; i += width) {
         const uint8_t *c = text.data + i;
-        width = width_of(*c);
-        bool valid = *c < 0x80 || (width <= text.len - i && slice_is_utf8(slice_of(c, width)));
-        if (!valid || (*c < ' ' && (*c == 0 || !strchr(allowed, *c)))) {
+        width = unicode_length(text, i);
+        if (width == 0 || (*c < ' ' && (*c == 0 || !strchr(allowed, *c)))) {
             strbuf_printf(out, "\\x%02x", *c);
             width = 1;
         } else if (*c == 0x7f || (*c == 0xc2 && c[1] < 0xa0)) {

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/hex.h"
 #include "core/base/mem.h"
 #include "core/base/strbuf.h"
 #include "core/base/unit_text.h"
@@ -18,15 +19,6 @@ struct wire {
     struct errmsg err;                  // why the line cannot be turned
 };
 
-static int nibble(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    if (c >= 'a' && c <= 'f')
-        return c - 'a' + 10;
-    return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
-
 static int parse_hex(struct wire *w, const json_t *hex, struct slice *out)
 {
     const char *text = json_string_value(hex);
@@ -34,24 +26,17 @@ static int parse_hex(struct wire *w, const json_t *hex, struct slice *out)
     if (!text || len % 2)
         return err_set(&w->err, ERR_INVALID, "hex must be text of an even length");
     uint8_t *bytes = arena_alloc(&w->arena, len / 2 + 1);
-    for (size_t i = 0; i < len; i += 2) {
-        int high = nibble(text[i]), low = nibble(text[i + 1]);
-        if (high < 0 || low < 0)
-            return err_set(&w->err, ERR_INVALID, "hex has an invalid character at %zu", i);
-        bytes[i / 2] = (uint8_t)(high << 4 | low);
-    }
+    if (!hex_decode(slice_of(text, len), bytes))
+        return err_set(&w->err, ERR_INVALID, "hex has an invalid character at %zu",
+                       strspn(text, "0123456789abcdefABCDEF"));
     *out = slice_of(bytes, len / 2);
     return 0;
 }
 
 static json_t *hex_of(struct wire *w, const uint8_t *bytes, size_t len)
 {
-    static const char digits[] = "0123456789abcdef";
-    char *text = arena_alloc(&w->arena, 2 * len + 1);
-    for (size_t i = 0; i < len; i++) {
-        text[2 * i] = digits[bytes[i] >> 4];
-        text[2 * i + 1] = digits[bytes[i] & 15];
-    }
+    char *text = arena_alloc(&w->arena, HEX_BYTES(len));
+    (void)hex_encode(slice_of(bytes, len), text);
     return json_stringn(text, 2 * len);
 }
 

@@ -16,6 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "core/base/time_text.h"
 #include "storage/file_modes.h"
 #include "tools/kraft-server/systemd.h"
 
@@ -65,14 +66,11 @@ static void replace_controls(unsigned char *text, size_t len)
 static size_t format_line(const struct log_line *line, bool journal, char buf[LINE_BYTES])
 {
     struct timespec now;
-    struct tm tm;
     (void)clock_gettime(CLOCK_REALTIME, &now);
-    (void)gmtime_r(&now.tv_sec, &tm);
+    struct time_text when = time_text_utc(now.tv_sec * 1000 + now.tv_nsec / 1000000, TO_THE_MILLISECOND);
     size_t n = (size_t)snprintf(buf, LINE_BYTES, "%s", systemd_priority(journal, line->level));
-    n += strftime(buf + n, LINE_BYTES - n, "%Y-%m-%dT%H:%M:%S", &tm);
-    int more = snprintf(buf + n, LINE_BYTES - n, ".%03ldZ %-5s %s: %s%s%s", now.tv_nsec / 1000000,
-                        log_level_name(line->level), line->component, line->message,
-                        line->fields[0] ? " " : "", line->fields);
+    int more = snprintf(buf + n, LINE_BYTES - n, "%s %-5s %s: %s%s%s", when.text, log_level_name(line->level),
+                        line->component, line->message, line->fields[0] ? " " : "", line->fields);
     size_t len = n + (more < 0 ? 0 : (size_t)more);
     if (len > LINE_BYTES - 1)
         len = LINE_BYTES - 1;

@@ -86,10 +86,11 @@ CALLED = re.compile(r'(?<![\w.>])([a-z]\w*)\(')
 
 # The C library and compiler headers that every room may use; anything with a system call behind it is apart.
 STDLIB = {'assert.h', 'ctype.h', 'errno.h', 'inttypes.h', 'limits.h', 'math.h', 'float.h', 'stdalign.h', 'stdarg.h', 'stdatomic.h',
-          'stdbool.h', 'stddef.h', 'stdint.h', 'stdio.h', 'stdlib.h', 'string.h', 'strings.h', 'nmmintrin.h', 'immintrin.h',
-          'x86intrin.h', 'cpuid.h', 'endian.h', 'sys/types.h', 'sys/uio.h', 'arm_acle.h'}
+          'stdbool.h', 'stddef.h', 'stdint.h', 'stdio.h', 'stdlib.h', 'string.h', 'strings.h', 'endian.h', 'sys/types.h', 'sys/uio.h'}
 SYSTEM_FILES = {'storage/vfs_posix.c', 'storage/vfs_memory.c', 'core/base/page_alloc.c', 'core/base/mem.c', 'core/base/assert.c',
                 'core/base/cpu_yield.c'}
+# System headers that one file needs for a conversion of text or numbers.
+CONVERSIONS = {('core/base/address.c', 'arpa/inet.h'), ('core/base/time_text.c', 'time.h')}
 PTHREAD_FILES = {'core/base/mutex.h'}
 
 CALL = r'(?<![\w.>])(%s)\s*\('
@@ -232,7 +233,7 @@ class Lint:
                 elif name in PARTITION_PRIVATE and (room not in PARTITION_ROOMS or (path.endswith('.h') and path not in PARTITION_PRIVATE)):
                     self.fail(path, number, f'{name} shows the inside of a partition; use core/server/partition/partition_query.h')
                 continue
-            if name in STDLIB or any(name == t or (t.endswith('/') and name.startswith(t)) for t in third):
+            if name in STDLIB or (path, name) in CONVERSIONS or any(name == t or (t.endswith('/') and name.startswith(t)) for t in third):
                 continue
             if path in SYSTEM_FILES or room == 'net' or (path in PTHREAD_FILES and name == 'pthread.h'):
                 continue

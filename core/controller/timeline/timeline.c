@@ -10,6 +10,7 @@
 
 #include "core/base/hmap.h"
 #include "core/base/strbuf.h"
+#include "core/base/unicode.h"
 #include "core/base/unit_text.h"
 #include "core/config/check.h"
 #include "core/controller/undo/history.h"
@@ -48,8 +49,8 @@ static size_t printable_bytes(const uint8_t *at, size_t left)
 {
     if (*at < 0x80)
         return *at >= ' ' && *at != 0x7f;
-    size_t len = 2U + (*at >= 0xe0) + (*at >= 0xf0);
-    return len <= left && slice_is_utf8(slice_of(at, len)) && !(*at == 0xc2 && at[1] < 0xa0) ? len : 0;
+    size_t len = unicode_length(slice_of(at, left), 0);
+    return len == 2 && *at == 0xc2 && at[1] < 0xa0 ? 0 : len;
 }
 
 static void add_printable(struct strbuf *out, struct slice text, size_t bytes_max)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The logs that a start has found on the disks: a replica claims its own, and the rest become strays.
 #include <stdio.h>
+#include "core/base/hex.h"
 #include "core/base/mem.h"
 #include "core/config/resolve.h"
 #include "core/server/replica_manager/replica_applying.h"
@@ -11,14 +12,9 @@
 
 void replica_random_hex(struct replica_manager *m, char out[33])
 {
-    static const char digits[] = "0123456789abcdef";
     uint8_t bytes[16];
     node_random(m->env->node, bytes, sizeof bytes);
-    for (unsigned i = 0; i < sizeof bytes; i++) {
-        out[2 * i] = digits[bytes[i] >> 4];
-        out[2 * i + 1] = digits[bytes[i] & 15];
-    }
-    out[32] = 0;
+    (void)hex_encode(slice_of(bytes, sizeof bytes), out);
 }
 
 bool replica_accepts_older_metadata(const struct replica_manager *m)

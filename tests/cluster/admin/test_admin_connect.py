@@ -117,6 +117,25 @@ def test_a_librdkafka_file_is_utf8_and_blanks_do_not_count(node, run, tmp_path):
     kraft.wait_for('login', lambda: kraft.admin(keys['metadata.broker.list'], 'cluster', '-F', tmp_path / 'file', check=False).returncode == 0)
 
 
+def test_a_password_in_a_file_of_its_own_may_end_with_a_line_break(node, run, tmp_path):
+    (tmp_path / 'password').write_text(sasl.PASSWORDS['alice'] + '\r\n', 'utf-16')
+    keys = secured(node, 'SASL', security_protocol='sasl_ssl', sasl_mechanisms='PLAIN', sasl_username='alice', config_providers='dir',
+                   sasl_password=f'${{dir:{tmp_path}:password}}')
+    run('cluster', '-F', tls_node.write_properties(tmp_path / 'file', keys))
+
+
+def test_a_value_that_could_be_read_in_two_ways_is_refused(node, run, tmp_path):
+    def cluster(line, status, encoding='utf-8'):
+        (tmp_path / 'file').write_bytes(f'metadata.broker.list={node.address}\r{line}\r'.encode(encoding))
+        return run('cluster', '-F', tmp_path / 'file', status=status).stderr
+    for value in 'hid\\den', 'hidd\u00e9n', 'hidden\\', 'hid\\user':
+        said = cluster(f'ssl.key.password={value}', 2)
+        assert 'line 2: Java and librdkafka read the value of ssl.key.password differently' in said and 'hid' not in said
+    assert 'line 2: the value of sasl.password is not UTF-8' in cluster('sasl.password=hidd\u00e9n', 2, 'latin-1')
+    cluster('client.id=a\\u005cb\\u00e9\r# caf\u00e9 = a\\b', 0, 'latin-1')
+    cluster('client.id=a\\\\b\rssl.truststore.type=PEM', 0)
+
+
 def test_a_librdkafka_file_names_a_client_certificate(node, run, tmp_path):
     alice = node.authority.issue('alice')
     keys = secured(node, 'MUTUAL', security_protocol='ssl', ssl_key_location=alice.key, ssl_certificate_location=alice.cert)

@@ -106,14 +106,28 @@ def test_offsets_are_saved_to_a_file_and_restored(group, tmp_path):
         assert group.offsets() == [3, 5]
 
 
+def test_offsets_are_read_as_spreadsheets_save_them(group, tmp_path):
+    for text, encoding in [('sep=;\r\nTopic;Partition;Offset\r\n@;0;3\r\n;;\r\n@;1;5\r\n', 'utf-8-sig'), ('@\t0\t3\r\n@\t1\t5\r\n', 'utf-16'),
+                           ('Saved today\n\nOffset,note,,topic,partition\n3.0,"a, b; c",,@,0\n5,,,@,1\n', 'ascii'),
+                           ('"# saved, today",,\r"@","0","3",,\r@, 1, 5,,\r,,,,', 'ascii')]:
+        group.reset('--to-latest')
+        (tmp_path / 'saved').write_bytes(text.replace('@', group.name).encode(encoding))
+        group.run('reset-offsets', '--from-file', tmp_path / 'saved')
+        assert group.offsets() == [3, 5], text
+
+
 def test_a_bad_file_names_its_line_and_changes_nothing(group, tmp_path):
     group.reset('--to-offset', '3')
-    for line in ('T,1', 'T,1,x', 'T,1,-2', 'T,1,2,3', 'T,0,2', 'T,2,2', 'missing,0,2', 'T,1,99999999999999999999', 'T,1,2\0'):
+    for line in ('T,1', 'T,1,x', 'T,1,-2', 'T,1,2,3', 'T,0,2', 'T,2,2', 'missing,0,2', 'T,1,99999999999999999999', 'T,1,2\0', 'T;1;1,234', 'T,1,"1,234"',
+                 'T,1,1.2E+3', 'topic,offset,partition'):
         (tmp_path / 'bad').write_text(f'T,0,1\n\n{line}\n'.replace('T', group.name))
         done = group.run('reset-offsets', '--from-file', tmp_path / 'bad', check=False)
         assert done.returncode == 1 and 'line 3' in done.stderr, line
-    (tmp_path / 'bad').write_text(f'{group.name},0,1\n', 'utf-16')
-    assert 'UTF-16' in group.run('reset-offsets', '--from-file', tmp_path / 'bad', check=False).stderr
+    for text, line in ('group,topic,partition,offset\nother,@,0,1', 1), ('topic,partition,offset,\n@,0,1,234', 2), ('offset,topic,partition\n1.000,@,0', 2):
+        (tmp_path / 'bad').write_text(text.replace('@', group.name))
+        assert f'line {line}: expected' in group.run('reset-offsets', '--from-file', tmp_path / 'bad', check=False).stderr
+    (tmp_path / 'bad').write_text(f'{group.name},0,1\n', 'utf-16-le')
+    assert 'save the file as UTF-8' in group.run('reset-offsets', '--from-file', tmp_path / 'bad', check=False).stderr
     assert group.offsets() == [3, 3]
 
 

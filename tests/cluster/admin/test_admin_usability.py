@@ -150,11 +150,21 @@ def test_lists_are_sorted_and_take_patterns(node):
     assert sorted(json.loads(line)["topic"] for line in lines) == ["ord-a", "ord-b"]
     assert "__consumer_offsets" not in topics(node, "*")
     assert "created later are not read" in run(node, "consume ord-[a] --from-beginning -n 1").stderr
-    for foreign in "(", r"[^\w]+", r"ord-\d+", r"ord-\D", "ord-a.+?", "ord-[a-c&&b]", r"ord[+\-z]a":
-        assert "not a POSIX" in run(node, "topics delete --regex", foreign, status=2).stderr
+    for invalid in "(", r"(ord)-\1", "ord-(?!a).*":
+        assert "not a regular expression" in run(node, "topics delete --regex", invalid, status=2).stderr
+    assert topics(node, "--regex", r"ord-\d+") == topics(node, "--regex", r"ord-[^\W].+?") == ["ord-10"]
     assert topics(node, "--regex", r"ord\-[[:digit:]]\w|ord-[]a]") == ["ord-10", "ord-a"]
     run(node, "topics delete ord-a nothing*", status=1)
     assert [t["topic"] for t in answer(node, "topics delete --regex ord-[a-c]")] == ["ord-a", "ord-b", "ord-c"]
+
+
+def test_columns_are_aligned_by_the_width_on_a_screen(node):
+    create(node, "widths")
+    names = "width-abcd", "width-\u65e5\u672c", "width-\uff21\U0001f680", "width-e\u0301bcd"
+    for name in names:
+        monitoring.commit([node], name, "widths", 0)
+    rows = run(node, "groups list --regex", "width-.{2,5}").stdout.splitlines()[1:]
+    assert len({row.replace(name, "") for row in rows for name in names if name in row}) == 1 and len(rows) == len(names)
 
 
 def test_groups_by_several_names_and_patterns(node):

@@ -41,8 +41,19 @@ def test_a_byte_order_mark_and_line_endings_change_nothing(check, ending):
     assert check(BASE.replace("\n", ending), encoding="utf-8-sig") == check(BASE)
 
 
-@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be"])
-def test_utf_16_gets_one_message(check, encoding):
+@pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be"])
+def test_utf_16_with_a_byte_order_mark_is_read(check, encoding):
+    assert check("\ufeff" + BASE, encoding=encoding) == check(BASE)
+
+
+def test_a_value_that_was_saved_as_utf_8_gets_a_warning(check):
+    assert "broker.rack seems to be UTF-8" in check(BASE + "broker.rack=z\u00fcrich")
+    assert "UTF-8" not in check(BASE + "broker.rack=z\u00fcrich", encoding="latin-1") + check(BASE + r"broker.rack=z\u00fcrich\u20ac")
+    assert "UTF-8" not in check(BASE + "# z\u00fcrich", KAFKA_BROKER_RACK="z\u00fcrich")
+
+
+@pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be", "utf-32"])
+def test_other_wide_text_gets_one_message(check, encoding):
     (message,) = check(BASE, encoding=encoding, status=2).splitlines()
     assert "UTF-16" in message
 

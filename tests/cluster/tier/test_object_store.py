@@ -287,6 +287,7 @@ def test_credentials_come_from_the_environment_or_a_file(check, s3, tmp_path):
     assert not check(settings, AWS_PROFILE='tier')
     assert not check(settings, AWS_ACCESS_KEY_ID='temporary', AWS_SECRET_ACCESS_KEY=SECRET_KEY, AWS_SESSION_TOKEN='to/ken==')
     assert 'control character' in check(settings, AWS_ACCESS_KEY_ID='a\r\nb: c', AWS_SECRET_ACCESS_KEY='d')['write']
+    assert 'no-break space' in check(settings, AWS_ACCESS_KEY_ID='\u00a0a', AWS_SECRET_ACCESS_KEY='d')['write']
 
 
 def test_credentials_are_read_as_tools_and_editors_write_them(check, s3, tmp_path):

@@ -8,9 +8,9 @@
 #include <yaml.h>
 
 #include "core/base/strbuf.h"
+#include "core/base/unicode.h"
 
 #define NO_BREAK_SPACE "\u00a0"
-#define ESCAPE_BYTES 6     // of \uXXXX
 #define DEPTH_MAX 64       // Kubernetes resources that are skipped nest deeply
 #define KEYS_MAX 256       // in one map
 #define ANCHORS_MAX 100000 // in one file; each takes several times the memory of a value
@@ -281,26 +281,14 @@ static int read_text(struct reader *r, struct node **out)
     return err;
 }
 
-// The ten bits of a \uXXXX at this offset, if it is one of the 1,024 surrogates from `first` on. Else -1.
-static long surrogate_at(struct slice text, size_t at, long first)
-{
-    char escape[ESCAPE_BYTES + 1] = "";
-    if (at + ESCAPE_BYTES > text.len || text.data[at] != '\\' || text.data[at + 1] != 'u')
-        return -1;
-    memcpy(escape, text.data + at, ESCAPE_BYTES);
-    long bits = strtol(escape + 2, NULL, 16) - first;
-    return bits >= 0 && bits < 1024 ? bits : -1;
-}
-
 // JSON writes a character beyond U+FFFF as two escapes, and libyaml takes only one: \U0001F680.
 static void join_surrogates(struct slice text, struct strbuf *out)
 {
     for (size_t at = 0, len = 0; at < text.len; at += len) {
-        long high = surrogate_at(text, at, 0xd800);
-        long low = high < 0 ? -1 : surrogate_at(text, at + ESCAPE_BYTES, 0xdc00);
-        if (low >= 0) {
-            len = (size_t)2 * ESCAPE_BYTES;
-            strbuf_printf(out, "\\U%08lX", (unsigned long)(0x10000 + high * 1024 + low));
+        uint32_t code_point = 0;
+        len = unicode_read_escape(text, at, &code_point);
+        if (code_point > 0xffff) {
+            strbuf_printf(out, "\\U%08X", code_point);
         } else {
             len = text.data[at] == '\\' && at + 1 < text.len ? 2 : 1;
             strbuf_add(out, text.data + at, len);

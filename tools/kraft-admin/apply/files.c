@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "net/whole_file.h"
 #include "tools/cli/named_file.h"
 #include "tools/kraft-admin/apply/kustomization.h"
 
@@ -71,20 +72,6 @@ static struct apply_file *add_file(struct walk *w, struct apply_file file)
     *w->end = added;
     w->end = &added->next;
     return added;
-}
-
-// Returns 0 or an errno.
-static int read_text(const char *path, size_t bytes_max, struct strbuf *text)
-{
-    FILE *f = named_file_stream(path);
-    if (!f)
-        return errno;
-    char piece[4096];
-    while (!feof(f) && !ferror(f) && text->len <= bytes_max)
-        strbuf_add(text, piece, fread(piece, 1, sizeof piece, f));
-    int error = ferror(f) ? errno : 0;
-    (void)fclose(f);
-    return error;
 }
 
 static void visit(struct walk *w, const char *path, int depth);
@@ -160,12 +147,12 @@ static void read_file(struct walk *w, const char *path, const char *id, int dept
     const struct place place = {.file = strcmp(path, "-") == 0 ? "standard input" : path};
     struct strbuf text = {0};
     struct node *documents = NULL;
-    int error = read_text(path, bytes_max - w->bytes, &text);
-    w->bytes += text.len;
-    if (error) {
-        apply_error(w->p, place, "%s", strerror(error));
-    } else if (w->bytes > bytes_max) {
+    int error = whole_file_read_text(named_file_stream(path), bytes_max - w->bytes, &text);
+    w->bytes = error == EFBIG ? bytes_max + 1 : w->bytes + text.len;
+    if (w->bytes > bytes_max) {
         apply_error(w->p, place, "the files have more than %d MiB", DOCUMENT_MIB_MAX);
+    } else if (error) {
+        apply_error(w->p, place, "%s", strerror(error));
     } else if (document_read(place.file, strbuf_slice(&text), &a->arena, &w->expanded, &documents, &a->err)) {
         (void)admin_refused(a, "%s:%s", place.file, a->err.text);
         (void)apply_check(w->p, ADMIN_USAGE);
@@ -278,7 +265,7 @@ static bool is_manifest(struct walk *w, const char *path)
     struct node *documents = NULL;
     bool found = false;
     arena_init(&arena);
-    if (read_text(path, (size_t)DOCUMENT_MIB_MAX << 20, &text) != 0 ||
+    if (whole_file_read_text(named_file_stream(path), (size_t)DOCUMENT_MIB_MAX << 20, &text) != 0 ||
         document_read(path, strbuf_slice(&text), &arena, &(struct document_size){0}, &documents,
                       &w->p->a->err) != 0)
         documents = NULL;

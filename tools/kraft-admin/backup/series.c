@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "core/base/mem.h"
+#include "core/base/time_text.h"
 #include "core/record/marker.h"
 
 struct series *series_new(const char *topic, int number)
@@ -73,13 +74,8 @@ bool series_has_transactions(const struct series *s)
 
 json_t *series_time(time_ms ms, bool with_ms)
 {
-    char text[64];
-    struct tm parts;
-    time_t seconds = ms / 1000;
-    if (ms <= 0 || !gmtime_r(&seconds, &parts) ||
-        strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &parts) == 0)
-        return json_null();
-    return with_ms ? json_sprintf("%s.%03dZ", text, (int)(ms % 1000)) : json_sprintf("%sZ", text);
+    return ms > 0 ? json_string(time_text_utc(ms, with_ms ? TO_THE_MILLISECOND : TO_THE_SECOND).text)
+                  : json_null();
 }
 
 json_t *series_row(const struct series *s)

@@ -2,6 +2,7 @@
 // kraft-admin autopilot: shows what the autopilot does and why it waits, and changes its settings.
 #include <time.h>
 
+#include "core/base/time_text.h"
 #include "core/controller/autopilot/autopilot_state.h"
 #include "core/protocol/gen/alter_autopilot_request.h"
 #include "core/protocol/gen/alter_autopilot_response.h"
@@ -60,13 +61,8 @@ static json_t *broker_json(const struct kp_describe_autopilot_response_broker *b
 
 static json_t *event_json(const struct kp_describe_autopilot_response_event *e)
 {
-    char text[32] = "";
-    time_t seconds = (time_t)(e->time_ms / 1000);
-    struct tm parts;
-    if (gmtime_r(&seconds, &parts))
-        (void)strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts);
-    return json_pack("{s:s, s:I, s:o}", "time", text, "time_ms", (json_int_t)e->time_ms, "message",
-                     admin_text(e->message));
+    return json_pack("{s:s, s:I, s:o}", "time", time_text_utc(e->time_ms, TO_THE_SECOND).text, "time_ms",
+                     (json_int_t)e->time_ms, "message", admin_text(e->message));
 }
 
 static json_t *status_json(const status_response *r)

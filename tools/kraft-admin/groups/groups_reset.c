@@ -3,14 +3,12 @@
 // request.
 #include <errno.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "core/base/quantity.h"
 #include "core/base/time_text.h"
 #include "core/impact/group_reset.h"
-#include "tools/cli/named_file.h"
 #include "tools/kraft-admin/groups/groups.h"
-#include "tools/kraft-admin/text/lines.h"
+#include "tools/kraft-admin/groups/offsets_file.h"
 #include "tools/kraft-admin/session/names.h"
 #include "tools/kraft-admin/text/table_layout.h"
 #include "tools/kraft-admin/text/units.h"
@@ -101,80 +99,12 @@ static int read_options(struct reset *r)
     return read_number(r);
 }
 
-// ---- the file
-
-// Takes the next field of a CSV line, without blanks and quotes; NULL after the last.
-static char *next_field(char **line)
-{
-    char *field = strsep(line, ",");
-    if (!field)
-        return NULL;
-    field += strspn(field, " \t\"");
-    for (size_t len = strlen(field); len > 0 && strchr(" \t\"", field[len - 1]);)
-        field[--len] = '\0';
-    return field;
-}
-
-// -1 unless the field is a number that is not negative.
-static int64_t next_number(char **line)
-{
-    const char *field = next_field(line);
-    if (!field || !*field || field[strspn(field, "0123456789")])
-        return -1;
-    errno = 0;
-    int64_t number = strtoll(field, NULL, 10);
-    return errno ? -1 : number;
-}
-
-static int read_line(struct reset *r, struct slice line, long long number)
-{
-    struct admin *a = r->g->a;
-    char *rest = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(line));
-    bool is_text = strlen(rest) == line.len;
-    rest += strspn(rest, " \t");
-    if (is_text && (!*rest || *rest == '#'))
-        return ADMIN_OK;
-    const char *topic = next_field(&rest);
-    int64_t partition = next_number(&rest), offset = next_number(&rest);
-    if (!is_text || !topic || !*topic || partition < 0 || offset < 0 || rest)
-        return admin_refused(a, "%s, line %lld: expected TOPIC,PARTITION,OFFSET; nothing was changed",
-                             r->text, number);
-    json_t *row = group_row(r->plan, topic, partition);
-    if (field_number(row, "line") > 0)
-        return admin_refused(a, "%s, line %lld: same partition as line %lld; nothing was changed", r->text,
-                             number, field_number(row, "line"));
-    json_object_set_new(row, "line", json_integer(number));
-    json_object_set_new(row, "new_offset", json_integer(offset));
-    return ADMIN_OK;
-}
-
-static int read_file(struct reset *r)
-{
-    struct admin *a = r->g->a;
-    int fd = named_file_open(r->text, 0), status = ADMIN_OK;
-    if (fd < 0)
-        return admin_refused(a, "cannot read %s: %s", r->text, strerror(errno));
-    struct lines lines;
-    lines_init(&lines, fd);
-    for (struct slice line; status == ADMIN_OK && lines_next(&lines, &line);)
-        status = read_line(r, line, lines.number);
-    if (status == ADMIN_OK && (lines.wide || lines.failed))
-        status =
-            admin_refused(a, "cannot read %s: %s", r->text,
-                          lines.wide ? "it is UTF-16 or UTF-32; save it as UTF-8" : strerror(lines.failed));
-    if (status == ADMIN_OK && json_object_size(r->plan) == 0)
-        status = admin_refused(a, "%s has no TOPIC,PARTITION,OFFSET lines", r->text);
-    lines_fini(&lines);
-    close(fd);
-    return status;
-}
-
 // ---- the plan
 
 static int select_from_file(struct reset *r)
 {
     json_t *existing;
-    int status = read_file(r);
+    int status = offsets_file_read(r->g->a, r->text, r->plan);
     if (status || (status = admin_report(r->g->a, group_partitions(r->g, r->plan, &existing))))
         return status;
     for (void *it = json_object_iter(r->plan); it; it = json_object_iter_next(r->plan, it))

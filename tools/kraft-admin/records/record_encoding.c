@@ -5,6 +5,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+#include "core/base/hex.h"
 #include "core/decode/datum_json.h"
 #include "tools/kraft-admin/records/record_text.h"
 #include "tools/kraft-admin/records/registry_properties.h"
@@ -178,11 +179,7 @@ static int read_hex(const struct datum *d, enum decoder_part part, struct arena 
     bool valid = d->kind == DATUM_STRING && d->text.len % 2 == 0;
     size_t len = valid ? d->text.len / 2 : 0;
     uint8_t *bytes = arena_alloc(arena, len + 1);
-    for (size_t i = 0; valid && i < len; i++) {
-        const char digits[] = {(char)d->text.data[2 * i], (char)d->text.data[2 * i + 1], 0};
-        valid = isxdigit(d->text.data[2 * i]) && isxdigit(d->text.data[2 * i + 1]);
-        bytes[i] = (uint8_t)strtol(digits, NULL, 16);
-    }
+    valid = valid && hex_decode(d->text, bytes);
     *out = slice_of(bytes, len);
     return valid ? 0 : err_set(msg, ERR_INVALID, "%s: hex needs two digits for each byte", names[part].part);
 }

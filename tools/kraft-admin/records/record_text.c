@@ -8,6 +8,7 @@
 #include "tools/kraft-admin/records/record_text.h"
 
 #include "core/base/base64.h"
+#include "core/base/hex.h"
 #include "core/base/mem.h"
 
 #define TIMESTAMP_MAX (INT64_MAX / 2) // a batch stores differences, which must not overflow
@@ -36,10 +37,9 @@ static void print_data(const struct record_format *f, struct slice s, FILE *out)
 
 static void print_hex(struct slice s, FILE *out)
 {
-    for (size_t i = 0; i < s.len; i++) {
-        fputc("0123456789abcdef"[s.data[i] >> 4], out);
-        fputc("0123456789abcdef"[s.data[i] & 15], out);
-    }
+    char *digits = mem_alloc(HEX_BYTES(s.len));
+    fwrite(digits, 1, (size_t)(hex_encode(s, digits) - digits), out);
+    mem_free(digits);
 }
 
 static void print_part(const struct record_format *f, enum decoder_part part, const struct record *r,

@@ -6,6 +6,7 @@
 
 #include "core/base/base64.h"
 #include "core/base/quantity.h"
+#include "core/base/time_text.h"
 #include "core/protocol/gen/create_delegation_token_request.h"
 #include "core/protocol/gen/create_delegation_token_response.h"
 #include "core/protocol/gen/describe_delegation_token_request.h"
@@ -75,12 +76,7 @@ static json_t *principal_json(struct admin *a, struct slice type, struct slice n
 
 static void set_time(struct admin *a, json_t *row, const char *key, int64_t ms)
 {
-    time_t seconds = ms / 1000;
-    struct tm parts;
-    char text[64] = "-";
-    if (gmtime_r(&seconds, &parts))
-        (void)strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts);
-    json_object_set_new(row, key, json_string(text));
+    json_object_set_new(row, key, json_string(time_text_utc(ms, TO_THE_SECOND).text));
     json_object_set_new(row, arena_printf(&a->arena, "%s_ms", key), json_integer(ms));
 }
 

@@ -238,11 +238,9 @@ static int prompt_password(struct admin *a, const char **out)
 // Stops after the first line, because a pipe may stay open. In UTF-16, half of any character can be '\n'.
 static void read_first_line(FILE *file, struct strbuf *line)
 {
-    bool wide = false;
-    for (int c; line->len < 4 * USERS_PASSWORD_BYTES_MAX && (c = getc(file)) != EOF && (wide || c != '\n');) {
-        wide |= line->len == 0 && c >= 0xfe;
+    for (int c; line->len < 4 * USERS_PASSWORD_BYTES_MAX && (c = getc(file)) != EOF &&
+                (c != '\n' || unicode_has_utf16_mark(strbuf_slice(line)));)
         strbuf_add_char(line, (char)c);
-    }
     unicode_decode_file(line);
 }
 

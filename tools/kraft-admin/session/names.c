@@ -2,11 +2,10 @@
 // Matches names and patterns against the topics and groups of the cluster.
 #include "tools/kraft-admin/session/names.h"
 
-#include <ctype.h>
 #include <fnmatch.h>
-#include <regex.h>
 
 #include "core/base/spelling.h"
+#include "core/group/pattern.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/list_groups_request.h"
 #include "core/protocol/gen/list_groups_response.h"
@@ -118,61 +117,39 @@ static int list_all(struct admin *a, enum names_kind kind, json_t *names)
     return status;
 }
 
-static bool matches(const char *pattern, const regex_t *regex, const char *name)
+static enum pattern_result match(const char *pattern, struct pattern *regex, const char *name)
 {
-    regmatch_t part;
-    if (!regex)
-        return fnmatch(pattern, name, 0) == 0;
-    return regexec(regex, name, 1, &part, 0) == 0 && part.rm_so == 0 && !name[part.rm_eo];
-}
-
-// Whether Java and Go would read the expression differently. POSIX takes [^\w] for "neither \ nor w".
-static bool is_other_dialect(const char *pattern)
-{
-    const char *set = NULL; // the first member of the brackets that are open
-    for (const char *at = pattern; *at; at++) {
-        if (set && at[0] == '[' && at[1] == ':' && strstr(at, ":]")) {
-            at = strstr(at, ":]") + 1;
-        } else if (set) {
-            if (strchr("\\[", *at) || strncmp(at, "&&", 2) == 0)
-                return true;
-            set = *at == ']' && at > set ? NULL : set;
-        } else if (*at == '[') {
-            set = at + 1 + (at[1] == '^');
-        } else if (*at == '\\' && at[1]) {
-            if (isalpha((unsigned char)*++at) && !strchr("wWsSbB", *at))
-                return true;
-        } else if (strchr("+}", *at) && at[1] == '?') {
-            return true;
-        }
-    }
-    return false;
+    if (regex)
+        return pattern_match(regex, slice_str(name));
+    return fnmatch(pattern, name, 0) == 0 ? PATTERN_MATCH : PATTERN_NO_MATCH;
 }
 
 // Adds the matches as keys to `chosen`, and counts them.
 static int expand(struct admin *a, enum names_kind kind, const char *pattern, const json_t *all,
                   json_t *chosen, size_t *count)
 {
-    regex_t compiled;
-    regex_t *regex = args_flag(&a->args, "regex") ? &compiled : NULL;
-    if (regex && (is_other_dialect(pattern) || regcomp(regex, pattern, REG_EXTENDED) != 0))
-        return admin_usage(a, "%s is not a POSIX extended regular expression, such as 'tmp-[0-9]+-.*'",
-                           pattern);
+    struct pattern *regex = NULL;
+    if (args_flag(&a->args, "regex") && !(regex = pattern_compile_utf8(slice_str(pattern), &a->err)))
+        return admin_usage(a, "%s is not a regular expression such as 'tmp-[0-9]+-.*': %s", pattern,
+                           a->err.text);
+    enum pattern_result result = PATTERN_NO_MATCH;
     bool exists = false; // a group has this very name
     for (size_t i = 0; !regex && i < json_array_size(all); i++)
         exists |= strcmp(pattern, names_at(all, i)) == 0;
-    for (size_t i = 0; i < json_array_size(all); i++) {
+    for (size_t i = 0; result != PATTERN_TOO_COMPLEX && i < json_array_size(all); i++) {
         const char *name = names_at(all, i);
         bool hidden = kind == NAMES_TOPIC && topic_name_is_internal(slice_str(name)) &&
                       !args_flag(&a->args, "internal");
-        if (exists ? strcmp(pattern, name) == 0 : !hidden && matches(pattern, regex, name)) {
+        result = hidden ? PATTERN_NO_MATCH : match(pattern, regex, name);
+        if (exists ? strcmp(pattern, name) == 0 : result == PATTERN_MATCH) {
             json_object_set_new(chosen, name, json_null());
             ++*count;
         }
     }
-    if (regex)
-        regfree(regex);
-    return ADMIN_OK;
+    pattern_free(regex);
+    return result == PATTERN_TOO_COMPLEX
+               ? admin_usage(a, "%s has too many alternatives; give several simpler expressions", pattern)
+               : ADMIN_OK;
 }
 
 static int choose(struct admin *a, enum names_kind kind, bool must_match, json_t *chosen)

@@ -7,7 +7,7 @@
 
 #define NAMES_REGEX_OPTION                                                                                   \
     {                                                                                                        \
-        "regex", NULL, "the names are extended regular expressions, which match whole names"                 \
+        "regex", NULL, "the names are regular expressions (RE2), which match whole names"                    \
     }
 
 enum names_kind { NAMES_TOPIC, NAMES_GROUP };

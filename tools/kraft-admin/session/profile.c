@@ -14,7 +14,6 @@
 #include <unistd.h>
 
 #include "core/base/spelling.h"
-#include "core/base/unicode.h"
 #include "core/config/check.h"
 #include "tools/cli/client_properties.h"
 #include "tools/cli/load_config.h"
@@ -180,7 +179,6 @@ static int compose(struct admin *a, struct strbuf *text)
                *servers = args_value(&a->args, "bootstrap-server");
     if (file && load_text_file(file, text, &a->err) != 0)
         return admin_usage(a, "%s", a->err.text);
-    unicode_decode_file(text);
     if (text->len > 0 && text->data[text->len - 1] != '\n')
         strbuf_add_char(text, '\n');
     int next = 0;

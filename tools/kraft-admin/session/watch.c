@@ -9,6 +9,7 @@
 #include "tools/cli/terminal.h"
 #include "tools/kraft-admin/text/capture.h"
 #include "tools/kraft-admin/text/units.h"
+#include "tools/kraft-admin/text/width.h"
 
 #define CLEAR_SCREEN "\033[H\033[2J"
 #define INTERVAL_SECONDS_MAX 86400
@@ -44,10 +45,9 @@ static int run_round(struct admin *a, int (*run)(struct admin *a))
 // The screen's lines for the first line of `*text`, which moves on to the next.
 static int pass_line(const char **text, int columns)
 {
-    int width = 0;
-    for (; **text && **text != '\n'; ++*text)
-        width += (**text & 0xc0) != 0x80;
-    *text += **text == '\n';
+    size_t len = strcspn(*text, "\n");
+    int width = text_width(slice_of(*text, len));
+    *text += len + ((*text)[len] == '\n');
     return columns > 0 && width > 0 ? (width + columns - 1) / columns : 1;
 }
 

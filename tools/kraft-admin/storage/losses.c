@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin losses: lists the partitions that have, or may have, lost records, and confirms those losses.
-#include <time.h>
 
 #include "core/controller/loss/losses.h"
 #include "core/protocol/gen/confirm_losses_request.h"
@@ -9,6 +8,7 @@
 #include "core/protocol/gen/describe_losses_response.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/storage/loss_sources.h"
+#include "tools/kraft-admin/text/time_json.h"
 
 typedef struct kp_describe_losses_response_loss listed_loss;
 
@@ -70,16 +70,6 @@ static int64_t highest_id(const struct listing *l)
         if (l->response.losses[i].id > id)
             id = l->response.losses[i].id;
     return id;
-}
-
-static json_t *time_json(int64_t ms)
-{
-    char text[64];
-    struct tm parts;
-    time_t seconds = ms / 1000;
-    bool known =
-        ms > 0 && gmtime_r(&seconds, &parts) && strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts) > 0;
-    return known ? json_string(text) : json_null();
 }
 
 static json_t *offset_json(int64_t offset)

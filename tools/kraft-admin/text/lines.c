@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "core/base/mem.h"
+#include "core/base/unicode.h"
 
 #define SNIFF_BYTES 16          // examined to recognize UTF-16
 #define PIECE_BYTES (256 << 10) // bytes asked for at once
@@ -53,7 +54,7 @@ static uint8_t *find_end(const struct lines *l, size_t from)
 // Recognizes UTF-16 and UTF-32 by a byte order mark, or UTF-16 by a NUL in every other byte.
 static bool is_wide(const uint8_t *text, size_t len)
 {
-    if (len >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0))
+    if (unicode_has_utf16_mark(slice_of(text, len)))
         return true;
     if (len >= 4 && memcmp(text, "\0\0\xfe\xff", 4) == 0)
         return true;
@@ -67,8 +68,7 @@ static bool is_wide(const uint8_t *text, size_t len)
 static void inspect_start(struct lines *l)
 {
     l->wide = is_wide(l->data, l->to);
-    if (l->to >= 3 && memcmp(l->data, "\xef\xbb\xbf", 3) == 0)
-        l->from = 3;
+    l->from = l->to - unicode_without_utf8_mark(slice_of(l->data, l->to)).len;
     if (!l->keep_cr && !find_end(l, l->from))
         l->terminator = '\r';
 }

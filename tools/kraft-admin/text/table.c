@@ -8,6 +8,7 @@
 #include "core/base/mem.h"
 #include "core/base/strbuf.h"
 #include "tools/kraft-admin/text/table_layout.h"
+#include "tools/kraft-admin/text/width.h"
 
 static struct table_screen screen;
 
@@ -40,21 +41,9 @@ void table_add(struct table *t, const char *text)
     t->cells[t->filled++] = mem_strdup(text);
 }
 
-// The first byte of a character has its whole width. On a screen, East Asian scripts and emoji are double.
-static int width_of_byte(char c)
-{
-    unsigned char byte = (unsigned char)c;
-    if (screen.width > 0 && ((byte >= 0xe3 && byte <= 0xed) || byte == 0xf0))
-        return 2;
-    return (byte & 0xc0) != 0x80;
-}
-
 int table_text_width(const char *text)
 {
-    int width = 0;
-    for (; *text; text++)
-        width += width_of_byte(*text);
-    return width;
+    return text_width(slice_str(text));
 }
 
 // The bytes of the text's first line, which ends between words or behind a comma. It is wider than `width`
@@ -62,15 +51,15 @@ int table_text_width(const char *text)
 static size_t line_length(const char *text, int width)
 {
     size_t len = 0;
-    for (size_t at = strspn(text, " "), counted = 0;; at++) {
-        for (; counted < at; counted++)
-            width -= width_of_byte(text[counted]);
+    for (size_t at = strspn(text, " ");; at++) {
+        if (text[at] && (at == 0 || (text[at] != ' ' && text[at - 1] != ',')))
+            continue;
+        width -= text_width(slice_of(text + len, at - len));
         if (width < 0 && len > 0)
             return len;
         if (!text[at])
             return at;
-        if (at > 0 && (text[at] == ' ' || text[at - 1] == ','))
-            len = at;
+        len = at;
     }
 }
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "tools/kraft-admin/text/capture.h"
+#include "tools/kraft-admin/text/width.h"
 
 #define PROGRAM_PREFIX "kraft-"
 #define VERB_WORDS 2  // as in "brokers drain"
@@ -53,10 +54,7 @@ static const char *end_of_unit(const char *at)
 
 static int width_between(const char *from, const char *to)
 {
-    int width = 0;
-    for (; from < to; from++)
-        width += (*from & 0xc0) != 0x80; // not within a character of UTF-8
-    return width;
+    return text_width(slice_of(from, (size_t)(to - from)));
 }
 
 // Returns the start of the next line.

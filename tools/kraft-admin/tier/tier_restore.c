@@ -10,6 +10,7 @@
 #include "core/protocol/kraft_tags.h"
 #include "core/protocol/remote_head.h"
 #include "tools/kraft-admin/session/admin.h"
+#include "tools/kraft-admin/text/time_json.h"
 #include "tools/kraft-admin/topics/topics.h"
 #include "tools/kraft-admin/session/waiting.h"
 
@@ -38,17 +39,6 @@ static const char *id_text(struct admin *a, struct uuid id)
     char *text = arena_alloc(&a->arena, UUID_TEXT_BYTES);
     uuid_format(id, text);
     return text;
-}
-
-static json_t *time_json(int64_t ms)
-{
-    char text[64];
-    struct tm parts;
-    time_t seconds = ms / 1000;
-    if (ms <= 0 || !gmtime_r(&seconds, &parts) ||
-        strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts) == 0)
-        return json_null();
-    return json_string(text);
 }
 
 static int describe(struct admin *a, const struct kp_describe_remote_topics_request *request,

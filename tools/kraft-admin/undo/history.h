@@ -28,7 +28,6 @@ int history_find(struct admin *a, const struct history *h, const char *id, const
 struct admin_result history_refusal(struct admin *a, const struct entry *e, int error, struct slice message);
 // With `in_full`, it has the partitions and files too.
 json_t *history_entry_json(struct admin *a, const struct entry *e, bool in_full);
-json_t *history_time_json(int64_t ms); // null if it is not known
 void history_print_entry(json_t *in_full, FILE *out);
 
 // ---- aside_fetch.c

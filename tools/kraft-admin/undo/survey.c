@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Asks the controller and the brokers for the facts of the history, and shows an entry.
 #include "tools/kraft-admin/session/asking.h"
+#include "tools/kraft-admin/text/time_json.h"
 #include "tools/kraft-admin/undo/history.h"
-
-#include <time.h>
 
 #include "core/config/check.h"
 #include "core/controller/undo/history.h"
@@ -132,16 +131,6 @@ struct admin_result history_refusal(struct admin *a, const struct entry *e, int 
 
 // ---- showing
 
-json_t *history_time_json(int64_t ms)
-{
-    char text[64];
-    struct tm parts;
-    time_t seconds = ms / 1000;
-    bool known =
-        ms > 0 && gmtime_r(&seconds, &parts) && strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts) > 0;
-    return known ? json_string(text) : json_null();
-}
-
 static json_t *number_json(int64_t number)
 {
     return number >= 0 ? json_integer(number) : json_null();
@@ -192,7 +181,7 @@ static json_t *tell_undo(const struct entry *e, const struct entry_text *text)
         return e->event && !slice_equal_str(text->state, event_state_name(EVENT_GONE))
                    ? admin_text(text->state)
                    : json_string("no");
-    json_t *time = history_time_json(text->until),
+    json_t *time = time_json(text->until),
            *told = json_sprintf("until %s", json_is_string(time) ? json_string_value(time) : "accepted");
     json_decref(time);
     return told;
@@ -203,8 +192,8 @@ json_t *history_entry_json(struct admin *a, const struct entry *e, bool in_full)
     struct entry_text text = entry_text_of(e, &a->arena);
     json_t *row = json_pack("{s:s, s:o, s:o, s:o, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "id", e->id,
                             "type", admin_text(text.type), "state", admin_text(text.state), "time",
-                            history_time_json(e->time), "time_ms", (json_int_t)e->time, "until",
-                            history_time_json(text.until), "subject", admin_text(text.subject), "by",
+                            time_json(e->time), "time_ms", (json_int_t)e->time, "until",
+                            time_json(text.until), "subject", admin_text(text.subject), "by",
                             admin_text(text.by), "what", admin_text(text.what), "undo", tell_undo(e, &text),
                             "bytes", number_json(e->bytes), "next", admin_text(slice_str(text.next)));
     if (in_full)

@@ -5,12 +5,13 @@
 #include "core/base/time_text.h"
 #include "core/protocol/gen/describe_history_request.h"
 #include "tools/kraft-admin/session/group_client.h"
+#include "tools/kraft-admin/text/time_json.h"
 #include "tools/kraft-admin/undo/history.h"
 
 static json_t *change_json(const struct kp_describe_history_response_change *c)
 {
     return json_pack(
-        "{s:o, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "time", history_time_json(c->time_ms),
+        "{s:o, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "time", time_json(c->time_ms),
         "time_ms", (json_int_t)c->time_ms, "kind", admin_text(c->kind), "subject", admin_text(c->subject),
         "what", admin_text(c->what), "by", admin_text(c->principal), "host", admin_text(c->host), "client_id",
         admin_text(c->client_id), "key", admin_text(c->key), "former", admin_text(c->former), "value",

@@ -14,6 +14,7 @@ groups = [
   'rope',
   'shell_word',
   'small',
+  'text',
   'uuid',
 ]
 sources = []
