@@ -88,7 +88,10 @@ size_t address_parse(struct slice text, uint8_t out[16])
         if (text.data[i] == '%')
             text.len = i;
     size_t n = parse_v4(text, out);
-    return n ? n : parse_v6(text, out);
+    n = n ? n : parse_v6(text, out);
+    if (n == 0)
+        memset(out, 0, 16);
+    return n;
 }
 
 bool address_print(struct slice bytes, char out[ADDRESS_TEXT_BYTES])
