@@ -39,6 +39,18 @@ static void an_ipv6_address_is_sixteen_bytes(void **state)
     assert_int_equal(parse("::", b), 16);
 }
 
+// Stored ACLs and quotas may have this form, which inet_pton refuses.
+static void leading_zeros_are_decimal(void **state)
+{
+    uint8_t b[16];
+    assert_int_equal(parse("010.001.000.09", b), 4);
+    assert_memory_equal(b, ((uint8_t[]){10, 1, 0, 9}), 4);
+    assert_int_equal(parse("0000:00a:0b00::010.100.0.001", b), 16);
+    assert_memory_equal(b, ((uint8_t[]){0, 0, 0, 10, 11, 0, 0, 0, 0, 0, 0, 0, 10, 100, 0, 1}), 16);
+    assert_int_equal(parse("0010.1.1.1", b), 0);
+    assert_int_equal(address_parse(SLICE_LIT("1.2.3.4\0"), b), 0);
+}
+
 static void what_is_no_address_is_refused(void **state)
 {
     uint8_t b[16];
@@ -115,6 +127,7 @@ TEST_GROUP("address")
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_ipv4_address_is_four_bytes),
         cmocka_unit_test(an_ipv6_address_is_sixteen_bytes),
+        cmocka_unit_test(leading_zeros_are_decimal),
         cmocka_unit_test(what_is_no_address_is_refused),
         cmocka_unit_test(bytes_print_as_the_text_that_parses_back),
         cmocka_unit_test(a_request_frame_has_length_and_header),
