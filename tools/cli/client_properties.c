@@ -212,6 +212,11 @@ static void make_login(struct config_values *values, struct settings_review *rev
     bool has_keytab = has_login_key(values, "sasl.kerberos.keytab", review);
     bool has_user = has_login_key(values, "sasl.username", review);
     bool has_password = has_login_key(values, "sasl.password", review);
+    struct slice secret = config_values_get(values, "sasl.password");
+    struct slice password = has_password ? line_take(&secret) : SLICE_LIT("");
+    if (config_trim(password).len < password.len)
+        settings_review_warn(review,
+                             "the client property sasl.password includes the space at its start or end");
     struct slice mechanism = config_trim(config_values_get(values, "sasl.mechanism"));
     bool kerberos = mechanism.len == 0 || slice_equal_str(mechanism, "GSSAPI");
     struct strbuf entry = {0};

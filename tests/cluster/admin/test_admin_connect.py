@@ -122,6 +122,8 @@ def test_a_password_in_a_file_of_its_own_may_end_with_a_line_break(node, run, tm
     keys = secured(node, 'SASL', security_protocol='sasl_ssl', sasl_mechanisms='PLAIN', sasl_username='alice', config_providers='dir',
                    sasl_password=f'${{dir:{tmp_path}:password}}')
     run('cluster', '-F', tls_node.write_properties(tmp_path / 'file', keys))
+    (tmp_path / 'password').write_text(sasl.PASSWORDS['alice'] + ' \n')
+    assert 'includes the space' in run('cluster', '-F', tmp_path / 'file', status=1).stderr
 
 
 def test_a_value_that_could_be_read_in_two_ways_is_refused(node, run, tmp_path):
