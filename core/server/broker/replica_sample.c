@@ -10,7 +10,8 @@
 #include "core/server/replica_manager/replica_manager.h"
 #include "storage/repair/log_verify.h"
 
-#define READS_MAX 16 // to get past cold pages and transaction markers
+#define READS_MAX 16                   // to get past cold pages and transaction markers
+#define UNPACKED_BYTES_MAX (32U << 20) // of one batch, since every survey unpacks it again
 
 static void measure(struct partition *p, struct replica_sample *out)
 {
@@ -83,9 +84,9 @@ int64_t replica_sample_dir_bytes(struct broker_sample sample, const struct log_d
     return bytes;
 }
 
-// Sets *end, finds the batch at `offset` and prepares to verify it. ERR_AGAIN: `range`, an index or the whole
-// log must be read from disk first.
-static int locate(struct partition *p, log_offset offset, bool wait, log_offset *end,
+// Sets *end, raises *offset to the local start, finds its batch and prepares to verify it. ERR_AGAIN:
+// `range`, an index or the whole log must be read from disk first.
+static int locate(struct partition *p, log_offset *offset, bool wait, log_offset *end,
                   struct plog_range *range, struct plog_lack *lack, struct plog_verify **verify)
 {
     if (!partition_lock_soon(p))
@@ -94,7 +95,8 @@ static int locate(struct partition *p, log_offset offset, bool wait, log_offset 
     if (partition_may_locked(p, WORK_LEAD)) {
         struct errmsg ignored;
         log_offset start = partition_local_start_locked(p); // a remote record is at least as old
-        struct plog_read_args args = {.offset = offset > start ? offset : start,
+        *offset = *offset > start ? *offset : start;
+        struct plog_read_args args = {.offset = *offset,
                                       .bound = p->state.high_watermark,
                                       .max_bytes = 1,
                                       .min_one = true,
@@ -111,10 +113,35 @@ static int locate(struct partition *p, log_offset offset, bool wait, log_offset 
     return err;
 }
 
-static int64_t age_of(const uint8_t *batch, time_ms now)
+// The time of the batch's first record from `offset` on. False: it has none.
+//
+// A group may stand in the middle of a batch whose timestamps are hours apart, and compaction may have
+// removed the first records. The header would then give the age of a record that nobody waits for, so the
+// records are walked. If they cannot be, the newest timestamp gives the least age that the record can have.
+static bool find_timestamp(const uint8_t *batch, log_offset offset, time_ms *timestamp)
 {
-    bool base_is_first = !(batch_attributes(batch) & (BATCH_APPEND_TIME | BATCH_DELETE_HORIZON));
-    time_ms written = base_is_first ? batch_base_timestamp(batch) : batch_max_timestamp(batch);
+    if (batch_is_control(batch))
+        return false;
+    if (offset <= batch_base_offset(batch) && !batch_is_rewritten(batch)) {
+        *timestamp = batch_is_append_time(batch) ? batch_max_timestamp(batch) : batch_base_timestamp(batch);
+        return true;
+    }
+    const struct record_limits limits = {UNPACKED_BYTES_MAX, UNPACKED_BYTES_MAX};
+    struct record_iter it;
+    struct record r;
+    struct errmsg ignored;
+    int err;
+    record_iter_init(&it, batch, NULL, &limits);
+    do
+        err = record_iter_next(&it, &r, &ignored);
+    while (err == 0 && r.offset < offset);
+    record_iter_fini(&it);
+    *timestamp = err == 0 ? r.timestamp : batch_max_timestamp(batch);
+    return err != ERR_NOTFOUND;
+}
+
+static int64_t age_of(time_ms written, time_ms now)
+{
     if (written < 0)
         return -1;
     return written < now ? now - written : 0;
@@ -132,7 +159,8 @@ log_offset replica_sample_backlog(struct broker *b, struct partition *p, log_off
         struct plog_range range = {0};
         struct plog_verify *verify = NULL;
         struct plog_lack lack = {0};
-        int err = locate(p, *offset, read_ahead, &end, &range, &lack, &verify);
+        log_offset from = *offset;
+        int err = locate(p, &from, read_ahead, &end, &range, &lack, &verify);
         read_ahead = err == ERR_AGAIN && range.file;
         again = false;
         if (lack.kind != PLOG_LACKS_NOTHING) {
@@ -146,9 +174,10 @@ log_offset replica_sample_backlog(struct broker *b, struct partition *p, log_off
         } else if (err == 0) {
             uint8_t *batch = mem_alloc(range.len);
             if (plog_verify_run(verify, batch) == 0) {
-                again = batch_is_control(batch);
+                time_ms written = -1;
+                again = !find_timestamp(batch, from, &written);
                 *offset = again ? batch_next_offset(batch) : *offset;
-                *age_ms = again ? -1 : age_of(batch, node_wall(b->node));
+                *age_ms = again ? -1 : age_of(written, node_wall(b->node));
             }
             mem_free(batch);
         }
