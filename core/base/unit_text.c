@@ -34,6 +34,9 @@ struct units_text units_period(int64_t ms)
     size_t i = 0;
     while (i + 1 < sizeof units / sizeof *units && ms < units[i].ms)
         i++;
+    // A retention of 25 h must not read "1.0 d".
+    if (i == 0 && ms % (units[0].ms / 10) != 0 && ms % units[1].ms == 0)
+        i++;
     (void)snprintf(out.text, sizeof out.text, "%.*f %s", ms % units[i].ms != 0,
                    (double)ms / (double)units[i].ms, units[i].name);
     return out;

@@ -44,7 +44,10 @@ static void partition_added(struct step *s, const struct kp_partition_record *r)
     if (!is || count != topic_partition_count(is))
         return;
     const struct image_topic *was = image_topic(s->before, r->topic_id);
-    if (!was)
+    log_offset undone = was ? -1 : controller_undone_event(s->after, r->topic_id);
+    if (undone >= 0)
+        add_of_topic(s, is, TEXT(s, "was restored by the undo of entry %lld", (long long)undone));
+    else if (!was)
         add_of_topic(s, is,
                      TEXT(s, "was %s with %d partition%s",
                           s->cause == CAUSE_FIRST_USE ? "auto-created" : "created", count,

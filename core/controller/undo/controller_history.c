@@ -5,6 +5,7 @@
 #include "core/controller/undo/event_kind.h"
 #include "core/controller/undo/event_parts.h"
 #include "core/controller/undo/history_limits.h"
+#include "core/controller/undo/kept_topic.h"
 #include "core/controller/undo/positions.h"
 #include "core/controller/undo/removal.h"
 #include "core/controller/undo/topic_undo.h"
@@ -113,6 +114,12 @@ struct slice controller_describe_event(struct controller *c, const struct event 
 {
     const struct event_kind *kind = kinds[e->type];
     return kind->describe_alone ? kind->describe_alone(c, e) : kind->describe(c, e);
+}
+
+log_offset controller_undone_event(const struct image *image, struct uuid topic)
+{
+    struct topic_origin origin;
+    return topic_origin_find(image, topic, &origin) ? origin.event : -1;
 }
 
 void controller_describe_history(struct controller *c, const struct kp_describe_history_request *in,

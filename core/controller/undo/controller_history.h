@@ -19,6 +19,8 @@ enum history_action { HISTORY_UNDO, HISTORY_ACCEPT };
 #define OUTCOME_OF_RECORDS "The records that were removed"
 
 struct slice controller_describe_event(struct controller *c, const struct event *e);
+// The id of the event whose undo has created a topic; -1 if none has.
+log_offset controller_undone_event(const struct image *image, struct uuid topic);
 void controller_describe_history(struct controller *c, const struct kp_describe_history_request *in,
                                  struct kp_describe_history_response *out);
 void controller_alter_history(struct controller *c, const struct kp_alter_history_request *in,
