@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 console_page = custom_target('console_page',
-  input: ['../../tools/generate/embed_console.py', 'page/index.html', 'page/style.css', 'page/page.js', 'page/viewer.js',
+  input: ['../../tools/generate/embed_console.py', 'page/index.html', 'page/style.css', 'page/page.js', 'page/focus.js', 'page/viewer.js',
     'page/contents.js', 'page/scan.js', 'page/records.js', 'page/fitting.js', 'page/retention.js', 'page/dialog.js', 'page/actions.js',
     'page/send.js', 'page/sorting.js', 'page/plots.js', 'page/entries.js', 'page/tables.js', 'page/autopilot.js', 'page/app.js'],
   output: 'console_page.c',

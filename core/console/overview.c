@@ -68,6 +68,24 @@ static json_t *totals_of(const struct view *v)
     return totals;
 }
 
+// The page keeps them for the time when this node no longer answers.
+static json_t *other_consoles(const struct view *v)
+{
+    json_t *consoles = json_array();
+    for (const struct report *r = v->round->reports; r < v->round->reports + v->round->reports_count; r++) {
+        if (!r->answered || r->stats.console_port <= 0 || r->broker->id == v->monitor->config->id ||
+            r->broker->endpoints_count == 0)
+            continue;
+        struct slice machine = r->broker->endpoints->host;
+        json_array_append_new(
+            consoles,
+            json_pack("{s:i, s:o, s:i, s:b, s:o}", "node", r->broker->id, "host",
+                      reply_string(r->stats.console_host.len > 0 ? r->stats.console_host : machine), "port",
+                      r->stats.console_port, "tls", r->stats.console_tls, "machine", reply_string(machine)));
+    }
+    return consoles;
+}
+
 static json_t *quorum_of(const struct quorum_query *q)
 {
     if (!q->state)
@@ -113,6 +131,7 @@ void overview_serve(struct monitor *m, struct http_call *call)
     json_object_set_new(out, "survival", health_survival(v));
     json_object_set_new(out, "totals", totals_of(v));
     json_object_set_new(out, "quorum", quorum_of(&v->round->quorum));
+    json_object_set_new(out, "other_consoles", other_consoles(v));
     json_object_set_new(out, "plan", plan_of(v->image));
     json_object_set_new(out, "topic_defaults", topic_defaults_of(v));
     json_object_set_new(out, "traffic", traffic_since(&m->survey, since));

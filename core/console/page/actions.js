@@ -28,7 +28,7 @@ const option = (name, value) => value !== undefined && [`--${name}`, value];
 
 // The node says in a dry run what an action destroys.
 const showImpact = ({destroys}) => destroys.flatMap(({text, undo, space, denied = []}) =>
-  [notice('warning', visible([text, undo, space].filter(Boolean).join(' '))), ...showDenied(denied)]);
+  [notice('warning', visible(forConsole([text, undo, space].filter(Boolean).join(' ')))), ...showDenied(denied)]);
 
 const DENIED_SHOWN = 10;
 
@@ -67,11 +67,22 @@ function withoutUnit(name, value) {
   return Number.isSafeInteger(whole) && (whole > 0 || sum === 0) ? String(whole) : value;
 }
 
+// Whoever types a retention of 24 means hours or days, and 24 ms would erase the topic. So a number needs a unit unless it is
+// large enough to be meant in the key's own. Each is [the key's ending, the least such number, likely units, the key's unit].
+const RETENTION_UNITS = [['retention.ms', 36e5, ['h', 'd'], 'ms'], ['retention.bytes', 1e6, ['MB', 'GB'], 'B']];
+
+// Takes a key and what was typed for it, and gives them as they are sent.
+function configPair([name, value]) {
+  const [, least, likely, own] = RETENTION_UNITS.find(([ending]) => name.endsWith(ending)) ?? [];
+  if (Number(value) > 0 && Number(value) < least) throw new Incomplete(`Give ${name} a unit, such as ${likely.map(unit => value + unit).join(', ')} or ${value}${own}.`);
+  return [name, withoutUnit(name, value)];
+}
+
 function configList(configs, names, focused) {
   const list = rowList('Configs', 'Add a config', configs, ([name, value] = ['', '']) => {
     const key = textInput('key', {value: name, list: 'config-names', placeholder: 'Key, such as segment.ms', 'aria-label': 'Key'});
     const input = textInput('value', {value, placeholder: 'Value, such as 7d or 1GB', 'aria-label': 'Value', ...name === focused ? {autofocus: ''} : {}});
-    return {nodes: [key, input], read: () => (key.value || input.value) && [key.value.trim(), withoutUnit(key.value.trim(), input.value.trim())]};
+    return {nodes: [key, input], read: () => (key.value || input.value) && [key.value.trim(), input.value.trim()]};
   });
   list.node.append(el('datalist', {id: 'config-names'}, ...names.map(value => el('option', {value}))));
   return {node: list.node, read() {
@@ -96,9 +107,10 @@ async function createTopic() {
       return [el('p', {class: 'effect'}, shape + kept)];
     },
     plan(fields) {
-      const topic = fields.topic.value.trim(), chosen = retention.read(), others = configs.read(), pairs = [...chosen, ...others];
+      const topic = fields.topic.value.trim(), chosen = retention.read(), others = configs.read();
       const [twice] = chosen.find(([key]) => others.has(key)) ?? [];
       if (twice) throw new Incomplete(`${twice} is set both in its own field and among the configs.`);
+      const pairs = [...chosen, ...others].map(configPair);
       const partitions = wholeNumber(fields.partitions, 'Partitions'), replicas = wholeNumber(fields.replicas, 'Replicas');
       if (!/^[\w.-]+$/.test(topic)) throw new Incomplete('A name consists of letters, digits, dots, dashes and underscores.');
       return {
@@ -125,7 +137,8 @@ async function configureTopic(topic, focused) {
     title: 'Configure the topic', verb: 'Save', preview: showImpact,
     body: [el('p', {}, 'These configs are set for ', quotedName(topic), '. Remove one to restore its default.'), configs.node],
     plan() {
-      const wanted = configs.read(), set = [...wanted].filter(([name, value]) => own.get(name) !== value), removed = [...own.keys()].filter(name => !wanted.has(name));
+      const wanted = configs.read(), isChange = ([name, value]) => own.get(name) !== value;
+      const set = [...wanted].filter(isChange).map(configPair).filter(isChange), removed = [...own.keys()].filter(name => !wanted.has(name));
       const changes = [...set, ...removed.map(name => [name, null])];
       if (!changes.length) throw new Incomplete('Nothing is changed yet.');
       return {
@@ -224,7 +237,7 @@ function resetPreview({rows, undo, warnings = []}) {
     ...unshown(rows.length, PREVIEW_ROWS),
     ...warnings.map(warning => notice('warning', visible(warning))),
     el('p', {class: 'effect'}, `${effects.length ? `The group ${effects.join(' and ')}. ` : ''}Its lag will be ${count(lag)}.`),
-    ...undo ? [el('p', {class: 'soft'}, undo)] : []];
+    ...undo ? [el('p', {class: 'soft'}, forConsole(undo))] : []];
 }
 
 const RESET_TARGETS = [['earliest', 'The start'], ['latest', 'The end'], ['time', 'A time'], ['offset', 'An offset'], ['shift', 'Forward or back by']];

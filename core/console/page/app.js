@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The console's pages: polls api/v1, draws the summary, and chooses the plots and the tables.
 
-const POLL_MS = 2000, HISTORY_MS = 600000;
+const POLL_MS = 2000, HISTORY_MS = 600000, OTHER_CONSOLES_MAX = 5;
 
 // ---- health, totals and plots
 
@@ -15,9 +15,22 @@ function showHealth(className, headline, ...details) {
   document.title = `${byId('health').firstChild.textContent} · Kraft${overview.cluster_id ? ` ${overview.cluster_id}` : ''}`;
 }
 
+const isLoopback = host => /^(localhost|::1|127\.[\d.]+)$/.test(host);
+
+// A console on the loopback address of another machine gets no link, which would lead to the viewer's own machine.
+function otherConsole({node, host, port, tls, machine}) {
+  const url = `${tls ? 'https' : 'http'}://${host.includes(':') ? `[${host}]` : host}:${port}/`;
+  const place = isLoopback(host) && !isLoopback(machine) ? `${visible(url)} on ${visible(machine)}` : el('a', {href: url + location.hash}, visible(url));
+  return span('urgent', `Node ${node}: `, place);
+}
+
 function showFailure(error) {
+  const others = (overview.other_consoles ?? []).slice(0, OTHER_CONSOLES_MAX).map(otherConsole);
+  const advice = others.length ? 'These nodes serve the same console. Behind a tunnel, a proxy or a container’s published port, use the address that leads to them.'
+    : 'Every other node with an http.listener serves the same console.';
   document.body.className = 'stale';
-  showHealth('critical', 'This node does not answer', error instanceof Refusal ? error.message : 'Retrying. Every other node serves the same console.');
+  byId('source').textContent = overview.time ? `Node ${overview.node} last answered at ${moment(overview.time)}` : '';
+  showHealth('critical', 'This node does not answer', span('urgent', error instanceof Refusal ? error.message : `Retrying. ${advice}`), ...others);
 }
 
 const atLeast = (whole, part, format) => whole !== null ? format(whole) : part ? `≥ ${format(part)}` : '?';
@@ -28,7 +41,8 @@ function drawSummary() {
   const links = problems.map(problem => el('a', {href: `#${problem.table}`, title: `${problem.detail}\nNext: ${problem.next}`}, problem.message));
   const repairs = totals.repairs ? [el('a', {href: '#brokers'}, `Damage was repaired ${totals.repairs > 1 ? `${count(totals.repairs)} times` : 'once'}`)] : [];
   const others = links.slice(1).map(other => span('', 'Also: ', other));
-  const survival = overview.survival ? [span('survival', `${overview.survival.message.replace(/^./, first => first.toUpperCase())}.`)] : [];
+  const isNodeDown = totals.brokers_up < totals.brokers || quorum?.caught_up < quorum?.voters; // the sentence then says whether writes succeed
+  const survival = overview.survival ? [span(isNodeDown ? 'survival urgent' : 'survival', `${overview.survival.message.replace(/^./, first => first.toUpperCase())}.`)] : [];
   if (worst) showHealth(worst.severity, links[0], `Next: ${worst.next}`, ...worst.command ? [command(worst.command)] : [], ...survival, ...others);
   else showHealth('good', 'The cluster is healthy', 'Every node is up and every replica is in sync.', ...survival, ...repairs);
   const total = (label, value, className = '') => el('div', {class: className}, el('dt', {}, label), el('dd', {}, value));
@@ -129,7 +143,7 @@ function heading(kind, name, tab) {
     el('div', {class: 'toolrow'}, el('nav', {class: 'tabs', 'aria-label': capital(kind)}, ...keys.length > 1 ? links : []), el('div', {id: 'actions'}, ...buttons(name)))];
 }
 
-function navigate() {
+function drawPage() {
   const parameters = new URLSearchParams(location.hash.slice(1)), [[page, name] = ['']] = parameters;
   const tabs = Object.hasOwn(SUBJECTS, page) && (page !== 'broker' || /^\d{1,9}$/.test(name)) ? SUBJECTS[page].tabs : {};
   const tab = Object.hasOwn(tabs, parameters.get('tab')) ? parameters.get('tab') : 'overview';
@@ -155,6 +169,8 @@ function navigate() {
   refresh();
 }
 
+const navigate = () => keepingFocus(drawPage);
+
 function pressKey(event) {
   if (event.ctrlKey || event.metaKey || event.altKey || document.querySelector('dialog')) return;
   if (event.target.matches('select, input:not([type=checkbox])')) {
@@ -174,7 +190,10 @@ byId('span-minutes').onclick = () => chooseSpan(false);
 byId('span-day').onclick = () => chooseSpan(true);
 document.onvisibilitychange = refresh;
 document.onkeydown = pressKey;
-window.onresize = fitTables;
+window.onresize = () => {
+  fitTables();
+  recordsPanel?.measureColumns();
+};
 viewer.onchange = navigate;
 window.onhashchange = () => {
   for (const dialog of document.querySelectorAll('dialog')) dialog.close();

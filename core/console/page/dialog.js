@@ -10,9 +10,33 @@ async function act(action) {
 // Its arguments are words, or lists of them; those that are false or undefined are left out.
 const adminCommand = (...words) => ['kraft-admin', ...words.flat(2).filter(word => word !== false && word !== undefined).map(word => shellWord(String(word)))].join(' ');
 
+// The cluster words its advice for kraft-admin. Where the console has a control for the same step, that is named instead.
+// Records that were set aside come back only by the command, so their advice stays.
+const CONSOLE_WORDS = [
+  [/see 'kraft-admin history', then 'kraft-admin undo ID'/g, 'press Undo on the History page'],
+  [/until 'kraft-admin accept ID'/g, 'until you press Accept on the History page'],
+  [/'kraft-admin undo \d+' brings/g, 'Undo brings'],
+  [/'kraft-admin undo \d+' waits until it is back/g, 'It is on its way back'],
+  [/'kraft-admin accept [^' ]+'/g, 'Accept'],
+  [/again with --as NAME/g, 'again under another name'],
+  [/ with --as( NAME)?/g, ' in the field above'],
+  [/with 'kraft-admin acls add'/g, 'on the ACLs page'],
+  [/with 'kraft-admin groups reset-offsets'/g, 'with Reset offsets on the page of each group'],
+  [/'kraft-admin txn list' shows/g, 'the Transactions page shows'],
+  [/see 'kraft-admin health'/g, 'see the Overview page'],
+];
+const forConsole = advice => viewer.ways?.actions ? CONSOLE_WORDS.reduce((text, [command, control]) => text.replace(command, control), advice) : advice;
+
+let opening = null; // the promise of a dialog that still fetches what it shows
+
+function openOnce(open) {
+  if (opening || document.querySelector('dialog[open]')) return;
+  opening = open().catch(error => toast('critical', explain(error))).finally(() => { opening = null; });
+}
+
 // It shows only if the node has actions turned on. `open` is called once the viewer has logged in.
 const actionButton = (label, open, className = '', attributes = {}) =>
-  button(label, () => viewer.withLogin(() => open().catch(error => toast('critical', explain(error)))), {class: `button action ${className}`, ...attributes});
+  button(label, () => viewer.withLogin(() => openOnce(open)), {class: `button action ${className}`, ...attributes});
 
 function toast(tone, ...parts) {
   const node = el('p', {class: `toast ${tone}`}, ...parts);
@@ -20,9 +44,25 @@ function toast(tone, ...parts) {
   setTimeout(() => node.remove(), TOAST_MS);
 }
 
+// The second half of the double click that has opened a dialog would take the focus from its field, or press one of its buttons.
+function ignoreOpeningClick(dialog) {
+  let clicked = false;
+  function screen(event) {
+    clicked ||= event.detail < 2;
+    if (clicked) return;
+    event.preventDefault();
+    event.stopPropagation();
+  }
+  for (const type of ['mousedown', 'click']) dialog.addEventListener(type, screen, {capture: true});
+}
+
 function showDialog(title, ...children) {
-  const dialog = el('dialog', {'aria-label': title}, el('h2', {}, title), ...children);
-  dialog.onclose = () => dialog.remove();
+  const dialog = el('dialog', {'aria-label': title}, el('h2', {}, title), ...children), opener = focusedPlace();
+  dialog.onclose = () => {
+    dialog.remove();
+    returnFocus(opener);
+  };
+  ignoreOpeningClick(dialog);
   document.body.append(dialog);
   dialog.showModal();
   return dialog;
@@ -71,9 +111,17 @@ class Incomplete extends Error {}
 
 // `plan(fields)` returns {actions, command, warning, trial}, or throws Incomplete. `preview(result)` shows a dry run of `trial`, or else
 // of the first action, which must succeed first. `confirm` is a name that the viewer has to type. `done(result, fields)` follows a success.
+//
+// Its `stage` is one of these. An edit leads to one of the first three.
+//   incomplete  there is no plan
+//   ready       the plan can be carried out
+//   checking    its dry run is pending
+//   queued      the same, and the viewer has pressed Enter
+//   refused     the dry run has failed
+//   running     the actions are under way
 class ActionDialog {
   constructor({title, body, verb, danger = false, confirm, plan, preview, done}) {
-    Object.assign(this, {danger, confirm, plan, preview, done, planned: null, ready: false, busy: false});
+    Object.assign(this, {danger, confirm, plan, preview, done, planned: null, stage: 'incomplete'});
     this.outlook = el('div', {class: 'outlook'});
     this.problem = el('p', {class: 'notice critical', role: 'alert', hidden: ''});
     this.line = el('code');
@@ -83,17 +131,22 @@ class ActionDialog {
     const confirmation = confirm === undefined ? [] : [labelled(span('', 'Type ', quotedName(confirm), ' to confirm'), textInput('confirmation'))];
     this.form = el('form', {}, ...body, this.outlook, ...confirmation, el('div', {class: 'equivalent'}, this.line, this.copy), this.problem,
       el('div', {class: 'buttons'}, this.cancel, this.submit));
-    this.form.oninput = event => event.target.name === 'confirmation' ? this.drawButtons() : this.update();
-    this.form.onkeydown = event => {
-      if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) this.form.requestSubmit();
+    this.form.oninput = event => {
+      if (event.target.name !== 'confirmation') this.update();
+      else this.enter(this.stage === 'queued' ? 'checking' : this.stage);
+    };
+    this.form.onkeydown = event => { // a browser submits no form whose button is disabled
+      if (event.key !== 'Enter' || event.isComposing || !(event.ctrlKey || event.metaKey || event.target.matches('input'))) return;
+      event.preventDefault();
+      if (!event.repeat) this.proceed();
     };
     this.form.onsubmit = event => {
       event.preventDefault();
-      if (!this.submit.disabled) this.run();
+      this.proceed();
     };
     this.update();
     this.dialog = showDialog(title, this.form);
-    this.dialog.oncancel = () => !this.busy;
+    this.dialog.oncancel = () => this.stage !== 'running';
     (this.form.querySelector('[autofocus]') ?? this.form.querySelector('.field') ?? this.cancel).focus();
   }
 
@@ -111,23 +164,31 @@ class ActionDialog {
     this.copy.hidden = !command;
     this.problem.hidden = true;
     this.submit.classList.toggle('danger', this.danger || Boolean(warning));
-    this.ready = !this.preview;
     clearTimeout(this.timer);
     if (this.preview && this.planned) this.timer = setTimeout(() => this.tryOut(this.planned), PREVIEW_DELAY_MS);
     else this.outlook.replaceChildren(...warning ? [notice('warning', warning)] : []);
-    this.drawButtons();
+    this.enter(!this.planned ? 'incomplete' : this.preview ? 'checking' : 'ready');
   }
 
-  drawButtons() {
-    const confirmed = this.confirm === undefined || this.form.elements.confirmation.value === this.confirm;
-    this.submit.disabled = this.busy || !this.planned || !this.ready || !confirmed;
-    this.cancel.disabled = this.busy;
-    this.form.setAttribute('aria-busy', this.busy || (Boolean(this.planned) && !this.ready && this.problem.hidden));
+  isConfirmed() {
+    return this.confirm === undefined || this.form.elements.confirmation.value === this.confirm;
+  }
+
+  enter(stage) {
+    this.stage = stage;
+    this.submit.disabled = stage !== 'ready' || !this.isConfirmed();
+    this.cancel.disabled = this.form.inert = stage === 'running';
+    this.form.setAttribute('aria-busy', ['checking', 'queued', 'running'].includes(stage));
+  }
+
+  proceed() {
+    if (!this.isConfirmed()) return;
+    if (this.stage === 'ready') this.run();
+    else if (this.stage === 'checking') this.enter('queued');
   }
 
   fail(error, text = explain(error)) {
-    Object.assign(this.problem, {hidden: false, textContent: text});
-    if (this.busy) this.problem.scrollIntoView({block: 'nearest'}); // but not while the viewer types
+    Object.assign(this.problem, {hidden: false, textContent: forConsole(text)});
     if (error.code !== 'login_required') return;
     viewer.expire(error);
     viewer.withLogin(() => this.update());
@@ -135,30 +196,40 @@ class ActionDialog {
 
   async tryOut(planned) {
     const [result, error] = await act({...planned.trial ?? planned.actions[0], dry_run: true}).then(answer => [answer], failure => [null, failure]);
-    if (planned !== this.planned) return;
+    if (planned !== this.planned || !this.dialog.open) return;
+    const wasQueued = this.stage === 'queued';
     this.outlook.replaceChildren(...error ? [] : this.preview(result));
     if (planned.warning) this.outlook.append(notice('warning', planned.warning));
-    if (error) this.fail(error);
-    else if (result.destroys?.length || result.warnings?.length) this.submit.classList.add('danger');
-    this.ready = !error;
-    this.drawButtons();
+    this.enter(error ? 'refused' : 'ready');
+    if (error) return this.fail(error);
+    const harms = Boolean(result.destroys?.length || result.warnings?.length);
+    if (harms) this.submit.classList.add('danger');
+    if (wasQueued) this.resume(harms);
+  }
+
+  // An Enter from before the dry run is no consent to a loss that only the dry run has shown, unless the viewer has typed the name for it.
+  resume(harms) {
+    if (!harms || this.confirm !== undefined) return this.proceed();
+    this.outlook.append(el('p', {class: 'effect', role: 'status'}, 'Read this first, and press Enter again to go on.'));
+    this.submit.focus();
   }
 
   async run() {
-    const {actions} = this.planned;
+    const {actions} = this.planned, focused = document.activeElement;
     let result, finished = 0;
-    this.busy = this.problem.hidden = true;
-    this.drawButtons();
+    this.problem.hidden = true;
+    this.enter('running');
     try {
       for (; finished < actions.length; finished++) result = await act(actions[finished]);
       await this.done(result, this.form.elements, actions);
       this.dialog.close();
     } catch (error) {
       const text = error instanceof Refusal ? error.message : 'This node does not answer. Check the result before you try again.';
+      this.enter('ready');
+      focused.focus();
       this.fail(error, finished > 0 && finished < actions.length ? `Only the first step was done. ${text}` : text);
+      this.problem.scrollIntoView({block: 'nearest'});
     }
-    this.busy = false;
-    this.drawButtons();
     refresh();
   }
 }

@@ -2,7 +2,7 @@
 // The history: the cells of its table, and the dialogs that undo and accept an entry.
 
 const isStored = entry => ['topic_deleted', 'records_removed', 'offsets_changed'].includes(entry.type); // the cluster undoes it by itself
-const entryText = entry => el('p', {}, quotedName(entry.id), `: ${visible(entry.what)}`);
+const entryText = entry => el('p', {}, quotedName(entry.id), `: ${visible(forConsole(entry.what))}`);
 
 function undoState(name, entry) {
   if (name === 'kept') return span('state good', entry.until_ms === null ? 'until accepted' : `for ${duration(Math.max(0, entry.until_ms - overview.time))}`);
@@ -18,7 +18,7 @@ async function undoEntry(entry) {
   const name = entry.type === 'offsets_changed' ? [] : [labelled('Name of the topic that comes back', textInput('as', {maxlength: 249, placeholder: 'Default'}))];
   return new ActionDialog({
     title: 'Undo', verb: 'Undo', body: [entryText(entry), ...name],
-    preview: ({outcome}) => [el('p', {class: 'effect'}, `Afterwards: ${visible(outcome)}`)],
+    preview: ({outcome}) => [el('p', {class: 'effect'}, `Afterwards: ${visible(forConsole(outcome))}`)],
     plan(fields) {
       const as = fields.as?.value.trim() || undefined;
       return {actions: [{action: 'undo', id: entry.id, as}], command: adminCommand('undo', entry.id, option('as', as))};
@@ -32,7 +32,7 @@ async function undoEntry(entry) {
 
 async function acceptEntry(entry) {
   return new ActionDialog({
-    title: 'Accept', verb: 'Accept', danger: true, body: [entryText(entry), el('p', {}, visible(entry.next))],
+    title: 'Accept', verb: 'Accept', danger: true, body: [entryText(entry), el('p', {}, visible(forConsole(entry.next)))],
     preview: result => [...showImpact(result), ...result.warnings.map(warning => notice('warning', visible(warning)))],
     plan: () => ({actions: [{action: 'accept', id: entry.id}], command: adminCommand('accept', entry.id)}),
     done() {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Fits a table into its card. A table that is too wide hides columns, and only on a phone becomes a list.
+// Fits a table into its card. A table that is too wide lifts overlong names above their rows, then hides columns, and only on a
+// phone becomes a list.
 
 const EDGE_PIXELS = 12; // the last column that shows has a wider margin than it was measured with
 
@@ -8,6 +9,10 @@ const NAME_FIELDS = ['topic', 'partition', 'group', 'what', 'value', 'resource',
 // The columns that go last, from the very last on: states, when and by whom, addresses, and then what a list is opened for.
 const VITAL_FIELDS = ['state', 'role', 'permission', 'outlook', 'time_ms', 'by', 'address', 'host', 'user', 'operation', 'resource_type', 'pattern', 'restart', 'last_error',
   'error', 'problem', 'reason', 'lag', 'lag_records', 'retention_ms', 'cleanup_policy', 'lag_ms', 'committed', 'leader', 'replicas', 'copied', 'capacity', 'size'];
+
+// The class of a cell. The column of a name is never hidden, so one overlong name would push all others out.
+const naming = (index, field) => index === 0 || NAME_FIELDS.includes(field) ? 'naming' : '';
+const LIFTABLE = '.naming .overlong:not(.prose *)'; // as in the style sheet
 
 // Of two columns, the one with the lower rank is hidden first. A minor column is one that the overview leaves out. Vital ones rank above these.
 const RANKS = {empty: 0, minor: 1, ordinary: 2};
@@ -22,7 +27,7 @@ function columnRank(field, isMinor) {
 // asked for the hidden columns.
 class TableFit {
   constructor(ranks) {
-    Object.assign(this, {ranks, widths: [], mode: 'fit', scrollLeft: 0});
+    Object.assign(this, {ranks, widths: [], lifted: false, mode: 'fit', scrollLeft: 0});
   }
 
   // Figures change their width with each refresh, and a column at the edge would come and go. So a column keeps the
@@ -35,6 +40,7 @@ class TableFit {
 
   forget() {
     this.widths = [];
+    this.lifted = false;
   }
 
   // The indexes of the columns for which there is no room. Of equals, the leftmost stays. One without any value goes first.
@@ -73,12 +79,20 @@ class TableFit {
     };
     box.classList.remove('stacked', 'all');
     hide([]);
-    this.measure(table);
-    const surplus = isPhone() ? [] : this.surplus(table, box.clientWidth - EDGE_PIXELS);
+    const findSurplus = () => {
+      box.classList.toggle('lifted', this.lifted);
+      this.measure(table);
+      return isPhone() ? [] : this.surplus(table, box.clientWidth - EDGE_PIXELS);
+    };
+    let surplus = findSurplus();
+    if (surplus.length && !this.lifted && table.querySelector(LIFTABLE)) {
+      Object.assign(this, {widths: [], lifted: true});
+      surplus = findSurplus();
+    }
     if (this.mode === 'fit') hide(surplus);
     box.classList.toggle('all', this.mode === 'all');
     box.classList.toggle('stacked', isPhone() && box.scrollWidth > box.clientWidth);
-    foot.hidden = !surplus.length;
+    foot.hidden = !surplus.length && !(this.lifted && this.mode === 'all');
     patch(foot, this.note(box, surplus.map(i => table.tHead.rows[0].cells[i].firstChild.textContent)));
   }
 }
@@ -87,7 +101,7 @@ class TableFit {
 function fitTable(box) {
   if (!box.clientWidth) return; // it is not shown
   box.style.minHeight = `${box.offsetHeight}px`; // the page must not scroll while the table is measured
-  box.fit.apply(box);
+  keepingFocus(() => box.fit.apply(box));
   box.style.minHeight = '';
   box.scrollLeft = box.fit.scrollLeft;
   box.onscroll = () => { box.fit.scrollLeft = box.scrollLeft; };

@@ -15,16 +15,17 @@ const el = (tag, attributes = {}, ...children) => fill(document.createElement(ta
 const svg = (tag, attributes, ...children) => fill(document.createElementNS('http://www.w3.org/2000/svg', tag), attributes, children);
 const span = (className, ...children) => el('span', {class: className}, ...children);
 
-// Replaces only what has changed, so that selections and focus survive a refresh.
-function patch(parent, children) {
+// Replaces only what has changed, so that selections survive a refresh.
+function replaceChanged(parent, children) {
   children.forEach((child, i) => {
     const old = parent.children[i];
     if (!old) parent.append(child);
-    else if (child.tagName === 'TR') patch(old, [...child.children]);
+    else if (child.tagName === 'TR') replaceChanged(old, [...child.children]);
     else if (!old.isEqualNode(child)) old.replaceWith(child);
   });
   while (parent.children.length > children.length) parent.lastChild.remove();
 }
+const patch = (parent, children) => keepingFocus(() => replaceChanged(parent, children));
 
 // The hash holds a page's whole state, so that its link can be shared.
 const hashOf = parameters => `#${new URLSearchParams(Object.entries(parameters).filter(([, value]) => value !== undefined))}`;
@@ -74,9 +75,18 @@ function configBytes(value) {
   return Number.isInteger(4 * number) ? `${number} ${'KMGT'[power - 1]}iB` : bytes(value);
 }
 
+const DURATION_UNITS = [[864e5, 'd'], [36e5, 'h'], [6e4, 'min'], [1e3, 's'], [1, 'ms']];
+const largestUnit = ms => DURATION_UNITS.find(([size]) => ms >= size) ?? DURATION_UNITS.at(-1);
+
 function duration(ms) {
-  const [size, unit] = [[864e5, 'd'], [36e5, 'h'], [6e4, 'min'], [1e3, 's']].find(([size]) => ms >= size) ?? [1, 'ms'];
+  const [size, unit] = largestUnit(ms);
   return `${Number((ms / size).toFixed(ms < 10 * size ? 1 : 0))} ${unit}`;
+}
+
+// A time that somebody has set is never rounded: 25 h, or 7 d 30 min.
+function configTime(ms) {
+  const [size, unit] = DURATION_UNITS.find(([size]) => ms >= size && ms % size === 0 && ms < 100 * size) ?? largestUnit(ms);
+  return `${Math.floor(ms / size)} ${unit}${ms % size ? ` ${configTime(ms % size)}` : ''}`;
 }
 const latency = us => us < 1000 ? `${us} µs` : duration(us / 1000);
 const plural = (number, noun, nouns = `${noun}s`) => `${count(number)} ${number === 1 ? noun : nouns}`;

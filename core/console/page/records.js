@@ -6,6 +6,7 @@ const FOLLOW_MS = 1000, FOLLOW_ROWS = 500, DETAIL_BYTES = 262144, PARTITION_CHOI
 const KEY_IN_SIGHT = 40, VALUE_IN_SIGHT = 80; // bytes
 const STARTS = {newest: 'Newest first', oldest: 'Oldest first', offset: 'From an offset', time: 'From a time'};
 const CHOICES = ['search', 'filter', 'key_format', 'value_format']; // have the same name in the form, the hash and the API
+const MEASURED_COLUMNS = ['time', 'partition', 'offset', 'key', 'value'];
 const KINDS = {
   aborted: ['critical', 'aborted'], undecided: ['warning', 'undecided'], commit: ['good', 'commit marker'], abort: ['critical', 'abort marker'],
   control: ['idle', 'control record'], unreadable: ['critical', 'unreadable'],
@@ -343,6 +344,18 @@ class RecordsPanel {
     return from === 'time' ? ['No records since then', 'Choose an earlier time.'] : ['No committed records', 'Tick Uncommitted to see the others.'];
   }
 
+  // The rows are grids of their own, so the style sheet is told how wide the text of each column is.
+  measureColumns() {
+    if (!this.list.firstChild) return;
+    const rows = [this.columns, ...this.list.querySelectorAll('.record > summary')], text = new Range();
+    const width = cell => {
+      text.selectNodeContents(cell);
+      return Math.ceil(text.getBoundingClientRect().width + parseFloat(getComputedStyle(cell).paddingLeft)) + 1;
+    };
+    const widths = MEASURED_COLUMNS.map((_, i) => rows.reduce((widest, row) => Math.max(widest, width(row.children[i])), 0));
+    MEASURED_COLUMNS.forEach((name, i) => this.node.style.setProperty(`--${name}`, `${widths[i]}px`));
+  }
+
   draw(run) {
     if (run !== this.run) return;
     const {scan, busy} = run, empty = !this.list.childElementCount, total = scan?.sum('total');
@@ -351,6 +364,7 @@ class RecordsPanel {
     this.meter.firstChild.style.width = `${total ? 100 * scan.sum('covered') / total : 0}%`;
     this.stop.hidden = !busy || !scan;
     this.columns.hidden = empty;
+    this.measureColumns();
     this.more.hidden = busy || !scan || scan.exhausted || Boolean(run.trimmed || run.badFilter) || this.state.follow;
     this.more.textContent = run.source.selective ? 'Search further' : scan?.backward ? 'Show older' : 'Show newer';
     this.node.setAttribute('aria-busy', busy);

@@ -28,7 +28,7 @@ function sortableTable(columns, rows, kept = {order: 0}) {
   const orders = [[0, 'Sort by…'], ...columns.flatMap(([label], i) => [[i + 1, `${label} ↑`], [-i - 1, `${label} ↓`]])];
   const select = el('select', {class: 'order', 'aria-label': 'Sort'}, ...orders.map(([value, label]) => el('option', {value}, label)));
   const row = (cells, place) =>
-    el('tr', {'data-place': place}, ...cells.map((cell, i) => el('td', {class: columns[i][1] ?? '', 'data-label': columns[i][0]}, cell)));
+    el('tr', {'data-place': place}, ...cells.map((cell, i) => el('td', {class: columns[i][1] ?? naming(i), 'data-label': columns[i][0]}, cell)));
   const box = el('div', {class: 'scroll'}, select, el('table', {}, el('thead', {}, el('tr', {}, ...columns.map(head))), el('tbody', {}, ...rows.map(row))));
   box.fit = kept.fit ??= new TableFit(columns.map(() => columnRank('', false)));
   select.onchange = () => sort(Number(select.value));

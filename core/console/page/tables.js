@@ -3,6 +3,7 @@
 
 const PAGE_ROWS = 50, OVERVIEW_ROWS = 8, PHONE_ROWS = 4;
 const UNBROKEN_CHARACTERS = 24; // longer sentences may wrap, and on a phone longer names
+const OVERLONG_CHARACTERS = 32; // a longer name moves above its row rather than push columns out
 const WORD_CHARACTERS = 48; // a longer word would leave its sentence's row no room
 const TREND_POINTS_MIN = 3;
 const FRESH_ERROR_MS = 60000;
@@ -21,7 +22,10 @@ const STATE_WORDS = new Map(Object.entries({PreparingRebalance: 'rebalancing', C
 const tone = name => Object.keys(TONES).find(key => TONES[key].includes(name)) ?? 'busy';
 const state = name => name === 'healthy' && !overview.quorum ? span('state idle', 'was healthy')
   : span(`state ${tone(name)}`, STATE_WORDS.get(name) ?? name[0].toLowerCase() + name.slice(1));
-const nameClass = value => String(value).length > UNBROKEN_CHARACTERS ? 'name long' : 'name';
+function nameClass(value) {
+  const {length} = String(value);
+  return `name${length > UNBROKEN_CHARACTERS ? ' long' : ''}${length > OVERLONG_CHARACTERS ? ' overlong' : ''}`;
+}
 const titled = (value, title) => el('span', {class: nameClass(value), title}, visible(String(value)));
 const text = value => titled(value, value);
 
@@ -87,7 +91,7 @@ function configValue(value, {name}) {
   const number = /^-?\d+$/.test(value) ? Number(value) : NaN, isTime = name.endsWith('.ms');
   let meaning = '';
   if (number >= 2 ** 62 || (number === -1 && name.startsWith('retention.'))) meaning = 'no limit';
-  else if (number >= 1000 && (isTime || name.endsWith('.bytes'))) meaning = isTime ? duration(number) : configBytes(number);
+  else if (number >= 1000 && (isTime || name.endsWith('.bytes'))) meaning = isTime ? configTime(number) : configBytes(number);
   return span('prose', span(`${nameClass(value)} mono`, value), span('soft aside', meaning));
 }
 
@@ -96,7 +100,7 @@ function configValue(value, {name}) {
 const offsetLink = (at, {topic, partition}) =>
   el('a', {href: hashOf({topic, tab: 'records', partition, from: 'offset', at}), title: 'Show the records from here'}, count(at));
 const percent = value => `${value}%`;
-const NUMERIC = [percent, latency, count, bytes, rate, duration, offsetLink];
+const NUMERIC = [percent, latency, count, bytes, rate, duration, configTime, offsetLink];
 const unlisted = rows => `${rows} may be missing: a coordinator has not reported, or has too many to list.`;
 const TOPIC = ['Topic', 'topic', link('topic')], PARTITION = ['Partition', 'partition', String], STATE = ['State', 'state', state];
 const SIZE = ['Size', 'size', bytes], TRAFFIC = [['In', 'bytes_in', rate], ['Out', 'bytes_out', rate]];
@@ -248,7 +252,7 @@ const TABLES = {
   transactions: {
     title: 'Transactions', empty: 'No producer uses a transactional id.', searchable: true, command: () => 'txn list',
     partial: unlisted('Transactions'),
-    columns: [['Transactional id', 'transactional_id', text], STATE, ['Open for', 'open_ms', duration], ['Timeout', 'timeout_ms', duration],
+    columns: [['Transactional id', 'transactional_id', text], STATE, ['Open for', 'open_ms', duration], ['Timeout', 'timeout_ms', configTime],
       ['Partitions', 'partitions', count], ['Topics', 'topics', sentenceCell], ['Last change', 'idle_ms', ms => `${duration(ms)} ago`],
       ['Producer', 'producer_id', (id, row) => `${id}, epoch ${row.producer_epoch}`], ['Coordinator', 'coordinator', String]],
   },
@@ -270,7 +274,7 @@ const TABLES = {
   history: {
     title: 'History', path: 'entries', beside: ['timeline'], empty: 'Nothing was deleted or lost.', searchable: true, command: () => 'history',
     partial: 'The files of brokers that do not answer are missing.', pauseMs: ENTRIES_PAUSE_MS,
-    columns: [['ID', 'id', text], ['Time', 'time_ms', moment], ['What', 'what', (what, {next}) => prose(what, next)], ['By', 'by', by => text(by || '–')],
+    columns: [['ID', 'id', text], ['Time', 'time_ms', moment], ['What', 'what', (what, {next}) => prose(forConsole(what), forConsole(next))], ['By', 'by', by => text(by || '–')],
       ['Kept', 'bytes', bytes], ['Undo', 'state', undoState], ['', 'id', entryButtons]],
   },
   timeline: {
@@ -333,11 +337,12 @@ function pageRows(name, brief, alone) {
 }
 
 class Card {
-  // `shared` is the page's hash if this is its only table, whose search and order are then kept there.
+  // `shared` is the hash of a page of tables, which keeps their searches and orders: #history&search=a&timeline.search=b.
   constructor(name, filter, brief, shared) {
     Object.assign(this, {name, filter, shared, type: TABLES[name], asked: 0, refused: false, dueAt: 0});
-    const sort = this.type.columns.flatMap(linesOf).flatMap(([, field]) => [field, `-${field}`]).find(order => order === shared?.get('sort')) ?? '';
-    this.query = {offset: 0, limit: pageRows(name, brief, shared), sort, search: shared?.get('search') ?? ''};
+    this.prefix = shared?.keys().next().value === name ? '' : `${name}.`;
+    const sort = this.type.columns.flatMap(linesOf).flatMap(([, field]) => [field, `-${field}`]).find(order => order === shared?.get(`${this.prefix}sort`)) ?? '';
+    this.query = {offset: 0, limit: pageRows(name, brief, shared), sort, search: shared?.get(`${this.prefix}search`) ?? ''};
     this.usualOrder = (brief && this.type.overviewOrder) || '';
     this.columns = this.type.columns.filter(([, field, , always = true]) => (always || !brief) && !(field in filter));
     this.note = span('soft');
@@ -395,9 +400,14 @@ class Card {
     Object.assign(this.query, {offset: 0}, query);
     this.dueAt = 0;
     this.table.fit.forget();
-    const {search, sort} = this.query;
-    if (this.shared) history.replaceState(null, '', `#${this.name}${search || sort ? `&${new URLSearchParams({search, sort})}` : ''}`);
+    if (this.shared) this.share();
     this.load().catch(showFailure);
+  }
+
+  share() {
+    for (const key of ['search', 'sort']) this.shared.set(this.prefix + key, this.query[key]);
+    const [[page], ...others] = this.shared, kept = new URLSearchParams(others.filter(([, value]) => value)).toString();
+    history.replaceState(null, '', `#${page}${kept && `&${kept}`}`);
   }
 
   async load() {
@@ -408,7 +418,7 @@ class Card {
     const {total, rows, complete} = answer;
     if (!rows.length && this.query.offset) return this.change({});
     if (this.type.pauseMs && !rows.some(row => row.state === 'undoing')) this.dueAt = performance.now() + this.type.pauseMs;
-    this.draw(total, rows, complete);
+    keepingFocus(() => this.draw(total, rows, complete));
   }
 
   // Asking again would not help, and each denial is logged.
@@ -422,9 +432,9 @@ class Card {
   draw(total, rows, complete) {
     const unknown = (part, format) => part ? `≥ ${format(part)}` : span('soft unknown', '–');
     const {offset, limit, sort, search} = this.query, [range, previous, next] = this.pager.children;
-    const cell = (row, [label, field, format]) =>
-      el('td', {class: alignment(format), 'data-label': label}, row[field] === null ? unknown(row[`${field}_reported`], format) : format(row[field], row));
-    patch(this.body, rows.map(row => el('tr', {}, ...this.columns.map(column => cell(row, column)))));
+    const cell = (row, [label, field, format], i) => el('td', {class: alignment(format) || naming(i, field), 'data-label': label},
+      row[field] === null ? unknown(row[`${field}_reported`], format) : format(row[field], row));
+    patch(this.body, rows.map(row => el('tr', {}, ...this.columns.map((column, i) => cell(row, column, i)))));
     const direction = sort.startsWith('-') ? 'descending' : 'ascending';
     for (const header of this.headers) {
       for (const button of header.querySelectorAll('button')) button.classList.toggle('unsorted', button.value !== sort.replace(/^-/, ''));

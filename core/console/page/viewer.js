@@ -33,8 +33,8 @@ const viewer = {
 
   draw() {
     byId('viewer').hidden = !this.login && !this.canLogIn();
-    byId('viewer').replaceChildren(el('span', {class: 'name', title: this.login?.user ?? ''}, this.login?.user ?? ''),
-      this.login ? button('Log out', () => this.logOut(), {class: 'button small'}) : this.logInButton());
+    patch(byId('viewer'), [el('span', {class: 'name', title: this.login?.user ?? ''}, this.login?.user ?? ''),
+      this.login ? button('Log out', () => this.logOut(), {class: 'button small'}) : this.logInButton()]);
   },
 
   async explore() {

@@ -228,6 +228,16 @@ static void describe_damage(struct collection *c)
     c->out.scrub_percent = (int8_t)(scrub.progress < 1 ? scrub.progress * 100 : -1);
 }
 
+static void describe_console(struct collection *c)
+{
+    const struct http_config *http = &c->broker->config->http;
+    if (!http->host || http->console == CONSOLE_OFF)
+        return;
+    c->out.console_port = http->port;
+    c->out.console_host = slice_str(endpoint_is_wildcard(slice_str(http->host)) ? "" : http->host);
+    c->out.console_tls = http->tls;
+}
+
 // Version 0 of another API's response; null if it cannot be encoded.
 static struct slice embed(struct collection *c, const struct kp_message_type *type, const void *response)
 {
@@ -303,6 +313,7 @@ static void read_replicas(struct node_job *j)
     describe_damage(c);
     if (c->in.details) {
         describe_tier_and_problems(c);
+        describe_console(c);
         client_census_add_activity(&c->clients);
         c->out.clients = embed(c, &kp_describe_clients_response_type, &c->clients.report);
     }
