@@ -20,7 +20,7 @@ struct log_tip {
 // What a peer has said about itself since this process started.
 struct peer_report {
     raft_term term;     // 0: nothing yet
-    bool has_tip;       // an older release names its log only when it stands
+    bool has_tip;       // it has named its log
     bool lost;          // its own log or vote is lost, so it is no witness
     struct log_tip tip; // of its log
     mono_us at;         // of its last introduction

@@ -7,7 +7,6 @@
 #include "core/controller/moves/drain.h"
 #include "core/controller/moves/reassignment.h"
 #include "core/metadata/demotion.h"
-#include "core/metadata/release.h"
 
 #define GROWTH_INTERVALS 6   // sizes are taken as they will be after this long at the present write rate
 #define STALE_NOTES_MAX 1000 // deleted after one decision

@@ -5,7 +5,6 @@
 // broker; to another broker. Only if nothing else has room, it fills a disk up to the urgent mark.
 #include "core/autopilot/autopilot_goals.h"
 #include "core/controller/moves/plan_runner.h"
-#include "core/metadata/release.h"
 
 #define SETBACKS_TO_PAUSE 3 // before that, a broker that has not been tried may be at once
 #define FULL_PERCENT 99

@@ -7,7 +7,6 @@
 #include "core/controller/deleted_topics.h"
 #include "core/controller/loss/losses.h"
 #include "core/controller/loss/restores.h"
-#include "core/metadata/release.h"
 #include "core/protocol/gen/report_load_response.h"
 
 #define EPOCH_OF_EMPTY_LOG INT32_MAX

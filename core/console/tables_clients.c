@@ -28,7 +28,6 @@ static void add_report(struct table *t, const struct report *r, enum client_role
         t->lacks_rows |= !r->broker->fenced;
         return;
     }
-    t->lacks_rows |= role == CLIENT_READER && report->readers_count < 0;
     client_tally_add_report(tally, report, role, t->topic);
 }
 

@@ -254,7 +254,6 @@ const struct table_type table_offsets = {fill_offsets,
 
 static void add_rebalances(struct table *t, const struct group_lag *g)
 {
-    t->lacks_rows |= g->stats->rebalances_last_hour < 0;
     for (int32_t i = 0; i < g->stats->rebalances_count; i++) {
         const struct kp_describe_broker_stats_response_rebalance *r = &g->stats->rebalances[i];
         struct cell row[] = {cell_slice(g->stats->name), cell_number(r->time_ms),

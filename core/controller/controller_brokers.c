@@ -475,13 +475,11 @@ void controller_register_controller(struct controller *c, const struct kp_contro
         no = controller__refuse(c, KE_UNSUPPORTED_VERSION,
                                 "metadata.version %s does not support controller registration.",
                                 controller__mv(c)->name);
+    else if ((no = check_release(c, in->controller_id, release_asking(c, features, in->features_count)))
+                 .code != KE_NONE)
+        kp_tag_add(&out->unknown_tags, KP_TAG_NOT_REGISTERED, no.text, c->arena);
     else if (!old || !uuid_equal(old->incarnation, in->incarnation_id))
         no = check_authorizer(c, in->controller_id, features, in->features_count);
-    int16_t release = release_asking(c, features, in->features_count);
-    if (no.code == KE_NONE && release_is_unsupported(release)) {
-        no = check_release(c, in->controller_id, release);
-        kp_tag_add(&out->unknown_tags, KP_TAG_NOT_REGISTERED, no.text, c->arena);
-    }
     out->error_code = (int16_t)no.code;
     out->error_message = no.code == KE_NONE ? SLICE_LIT("") : no.text;
     if (no.code != KE_NONE)

@@ -181,6 +181,8 @@ static void follow_with_elr(struct controller *c, struct record_list *records)
 static bool is_from_a_file(const struct image *img, const char *feature, struct slice value)
 {
     for (const struct image_broker *b = NULL; (b = image_broker_next(img, b)) != NULL;) {
+        if (release_is_unsupported(release_of_broker(b))) // it has not told its file
+            continue;
         int32_t stated = file_count_of(b, feature);
         if (controller__parse_count(value, 0) == (stated > 0 ? stated : INTERNAL_MIN_ISR))
             return true;

@@ -8,7 +8,6 @@
 #include "core/controller/departures.h"
 #include "core/controller/election.h"
 #include "core/metadata/min_isr.h"
-#include "core/metadata/release.h"
 #include "core/protocol/kraft_tags.h"
 
 static int compare_ids(const void *a, const void *b)

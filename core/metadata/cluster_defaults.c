@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "core/config/key.h"
+#include "core/config/cleanup_change.h"
 #include "core/metadata/release.h"
 
 static const struct image_feature_range *mark_of(const struct image_broker *b)
@@ -39,13 +39,13 @@ struct default_line cluster_default(const struct image *img, const struct topic_
     return default_line_parse(private_state_get(img, PRIVATE_TOPIC_DEFAULTS, slice_str(d->name)));
 }
 
-// The registrations that unsupported releases have left name only some keys, unless the stored defaults bound
-// them. There, a missing key must not pass for a file without it.
+// A stored registration of 0.5.0 names only the keys of the cleanup, and an earlier one names none.
 bool broker_tells_default(const struct image_broker *b, const struct topic_default *d)
 {
-    if (release_is_unsupported(release_of_broker(b)) && !cluster_defaults_bind(b))
-        return broker_file_default(b, d).key.len > 0;
-    return !broker_runs_kafka(b);
+    enum { RELEASE_0_5 = 6 };
+    int16_t release = release_of_broker(b);
+    return release == RELEASE_0_5 ? cleanup_change_depends_on(slice_str(d->name))
+                                  : release > RELEASE_0_5 && release != RELEASE_STOCK;
 }
 
 struct default_line broker_file_default(const struct image_broker *b, const struct topic_default *d)

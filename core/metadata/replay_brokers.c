@@ -97,7 +97,7 @@ int replay__unregister_controller(struct image *img, const struct kp_unregister_
 {
     if (r->controller_id < 0)
         return err_set(msg, ERR_INVALID, "controller id %d", r->controller_id);
-    // An older release may unregister a controller that FEATURE_RETIRED has removed here.
+    // Apache Kafka may unregister a controller that FEATURE_RETIRED has removed here.
     (void)imap_remove(&img->controllers, (uint64_t)r->controller_id);
     return 0;
 }

@@ -2,7 +2,6 @@
 // The share coordinator's five operations, with their checks and fencing.
 #include "core/metadata/image.h"
 #include "core/metadata/mirror/mirrors.h"
-#include "core/metadata/release.h"
 #include "core/protocol/gen/errors.h"
 #include "core/share/state_table.h"
 

@@ -383,7 +383,7 @@ struct object_store *directory_store_open(struct vfs *fs, const char *root, int3
     if (d->is_node)
         (void)snprintf(d->owner, sizeof d->owner, "%" PRId32 ".", owner);
     else
-        (void)snprintf(d->owner, sizeof d->owner, "tool."); // those of 0.6 remove the files of "-1."
+        (void)snprintf(d->owner, sizeof d->owner, "tool.");
     (void)snprintf(d->run, sizeof d->run, "%s%016" PRIx64 ".", d->owner, nonce);
     object_store_init(&d->store, &directory_ops, d->root);
     return &d->store;

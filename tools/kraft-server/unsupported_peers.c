@@ -176,17 +176,33 @@ static void add(struct unsupported_peers *all, node_id id, bool is_controller,
         .id = id, .is_controller = is_controller, .endpoints = copies, .endpoints_count = count};
 }
 
-// Returns whether there is any such registration, which may be this node's own.
+static bool has_upgraded_quorum(const struct image *image)
+{
+    int lead = 0;
+    for (const struct image_controller *c = NULL; (c = image_controller_next(image, c)) != NULL;)
+        lead += release_is_current(release_of_controller(c)) ? 1 : -1;
+    return lead > 0;
+}
+
+// Returns whether the image may be that of a running old cluster. Once most controllers are upgraded, an old
+// program that returns is the newcomer, and they refuse it. If it could keep this node from starting, it
+// would turn the next crash into an outage. So only a broker that still leads is asked then.
 static bool add_registered(struct unsupported_peers *all, const struct image *image)
 {
-    int found = 0;
-    for (const struct image_controller *c = NULL; (c = image_controller_next(image, c)) != NULL;)
-        if (release_is_unsupported(release_of_controller(c)) && ++found)
-            add(all, c->id, true, c->endpoints, c->endpoints_count);
-    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b)) != NULL;)
-        if (release_is_unsupported(release_of_broker(b)) && ++found)
-            add(all, b->id, false, b->endpoints, b->endpoints_count);
-    return found > 0;
+    bool is_upgraded = has_upgraded_quorum(image), found = false;
+    for (const struct image_controller *c = NULL; (c = image_controller_next(image, c)) != NULL;) {
+        if (is_upgraded || !release_is_unsupported(release_of_controller(c)))
+            continue;
+        add(all, c->id, true, c->endpoints, c->endpoints_count);
+        found = true;
+    }
+    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b)) != NULL;) {
+        if ((is_upgraded && b->fenced) || !release_is_unsupported(release_of_broker(b)))
+            continue;
+        add(all, b->id, false, b->endpoints, b->endpoints_count);
+        found = true;
+    }
+    return found && !is_upgraded;
 }
 
 static void add_configured(struct unsupported_peers *all)
@@ -201,10 +217,9 @@ static void add_configured(struct unsupported_peers *all)
     }
 }
 
-enum stored { STORED_NO_NODE, STORED_SUPPORTED, STORED_UNSUPPORTED };
-
-// What cannot be read is for the start itself to report.
-static enum stored read_stored(struct unsupported_peers *all)
+// Returns whether the configured controllers must be asked too. What cannot be read is for the start itself
+// to report.
+static bool read_stored(struct unsupported_peers *all)
 {
     const char *dir = all->config->metadata_log_dir;
     struct meta_properties props;
@@ -214,35 +229,37 @@ static enum stored read_stored(struct unsupported_peers *all)
     struct raft_copy copy;
     struct image *image = NULL;
     struct errmsg ignored;
-    enum stored stored = STORED_NO_NODE;
+    bool is_in_doubt = true;
     if (raft_inspect(vfs_posix(), path, &copy, &image, &ignored) == 0) {
         if (image_broker_next(image, NULL) || image_controller_next(image, NULL))
-            stored = add_registered(all, image) ? STORED_UNSUPPORTED : STORED_SUPPORTED;
+            is_in_doubt = add_registered(all, image);
         raft_copy_fini(&copy);
         image_unref(image);
         (void)malloc_trim(0);
     }
     mem_free(path);
-    return stored;
+    return is_in_doubt;
 }
 
-static void drop_images(struct unsupported_peers *all)
-{
-    for (size_t i = 0; i < all->count; i++) {
-        image_unref(all->items[i].image);
-        all->items[i].image = NULL;
-    }
-}
-
-// Controllers of 0.7.0 may have old brokers that this node has not heard of.
-static int ask_those_that_controllers_name(struct unsupported_peers *all, struct errmsg *msg)
+// Controllers of 0.7.0 may have old brokers that this node has not heard of, so those are asked next.
+static int ask_all(struct unsupported_peers *all, struct errmsg *msg)
 {
     size_t asked = all->count;
+    int err = ask_from(all, 0, msg);
     const struct image *newest = NULL;
     for (size_t i = 0; i < asked; i++)
         if (all->items[i].image && (!newest || image_offset(all->items[i].image) > image_offset(newest)))
             newest = all->items[i].image;
-    return newest && add_registered(all, newest) ? ask_from(all, asked, msg) : 0;
+    if (err == 0 && newest) {
+        (void)add_registered(all, newest);
+        err = ask_from(all, asked, msg);
+    }
+    for (size_t i = 0; i < all->count; i++) {
+        image_unref(all->items[i].image);
+        all->items[i].image = NULL;
+    }
+    all->count = asked;
+    return err;
 }
 
 int unsupported_peers_check(const struct server_config *config, struct unsupported_peers **out,
@@ -252,14 +269,11 @@ int unsupported_peers_check(const struct server_config *config, struct unsupport
     all->config = config;
     all->cluster_id = SLICE_NULL;
     arena_init(&all->arena);
-    enum stored stored = read_stored(all);
-    if (stored != STORED_SUPPORTED)
+    bool is_in_doubt = read_stored(all);
+    if (is_in_doubt)
         add_configured(all);
-    int err = ask_from(all, 0, msg);
-    if (err == 0)
-        err = ask_those_that_controllers_name(all, msg);
-    drop_images(all);
-    *out = err == 0 && stored == STORED_UNSUPPORTED ? all : NULL;
+    int err = ask_all(all, msg);
+    *out = err == 0 && is_in_doubt ? all : NULL;
     if (!*out)
         unsupported_peers_free(all);
     return err;
@@ -269,9 +283,8 @@ static void *ask_again(void *data)
 {
     struct unsupported_peers *all = data;
     struct errmsg msg;
-    if (ask_from(all, 0, &msg) != 0)
+    if (ask_all(all, &msg) != 0)
         node_stop(all->node, "%s", msg.text);
-    drop_images(all);
     return NULL;
 }
 

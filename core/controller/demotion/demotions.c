@@ -6,7 +6,6 @@
 #include "core/controller/demotion/backlogs.h"
 #include "core/controller/demotion/outliers.h"
 #include "core/controller/election_penalty.h"
-#include "core/metadata/release.h"
 
 #define REPORT_LIFE_US 4500000
 #define ROW_VALUE_MAX 3600000 // keeps the sums in range

@@ -8,7 +8,6 @@
 #include "core/controller/loss/controller_losses.h"
 #include "core/controller/controller_priv.h"
 #include "core/metadata/private_state.h"
-#include "core/metadata/release.h"
 #include "core/protocol/gen/give_up_ranges_request.h"
 #include "core/protocol/gen/give_up_ranges_response.h"
 

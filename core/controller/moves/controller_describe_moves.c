@@ -45,10 +45,7 @@ static struct kp_describe_replicas_response_broker describe_broker(struct contro
                         : SLICE_NULL,
         .steady_min_isr = !broker_runs_kafka(b),
         .heartbeat_age_ms = (int64_t)(c->now - session->heard) / 1000,
-        .fence_reason = fence != FENCE_NONE ? slice_str(fence_reason_name(fence)) : SLICE_NULL,
-        .removal_reason =
-            last->reason != FORCED_NONE ? slice_str(forced_removal_name(last->reason)) : SLICE_NULL,
-        .removal_age_ms = last->reason != FORCED_NONE ? (int64_t)(c->now - last->at) / 1000 : -1};
+        .fence_reason = fence != FENCE_NONE ? slice_str(fence_reason_name(fence)) : SLICE_NULL};
 }
 
 static void describe_brokers(struct controller *c, struct kp_describe_replicas_response *out)

@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "core/controller/autopilot/autopilot_notes.h"
-#include "core/metadata/release.h"
 
 #define CHOICES_KEY "partitions"
 #define PREVIOUS_KEY "previous" // sorts after CHOICES_KEY

@@ -9,7 +9,6 @@
 #include "core/controller/moves/move_room.h"
 #include "core/controller/moves/reassignment.h"
 #include "core/metadata/min_isr.h"
-#include "core/metadata/release.h"
 
 void plan_change_begin(struct plan_change *change, struct controller *c, struct record_list *records)
 {

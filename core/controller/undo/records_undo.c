@@ -17,7 +17,6 @@
 #include "core/controller/undo/controller_history.h"
 #include "core/controller/undo/positions.h"
 #include "core/controller/undo/topic_undo.h"
-#include "core/metadata/release.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "core/protocol/gen/incremental_alter_configs_response.h"

@@ -8,7 +8,6 @@
 #include "core/controller/undo/kept_topic.h"
 #include "core/controller/undo/positions.h"
 #include "core/metadata/mirror/mirrors.h"
-#include "core/metadata/release.h"
 
 #define KEY_BYTES 40
 #define TWINS_BYTES_MAX 400 // a report may come again and again

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads the rows that 0.3.0 and 0.4.0 have stored, and reports a partition in their terms. The rows are:
+// Translates between a mirrored partition and the rows that 0.3.0 and 0.4.0 have stored. The rows are:
 //
 //   state    ROUND CUT-EPOCH CUT-OFFSET CUT-DONE FORK-EPOCH FORK-OFFSET STOP
 //   epochs   ROUND FOLLOWED COPIED SHARED-EPOCH     (0.4.0)
@@ -8,6 +8,8 @@
 // They hold the last two entries of the history. A partition that was promoted while it waited has CUT-DONE
 // without a CUT-EPOCH, and its last entry in SHARED-EPOCH and CUT-OFFSET. If it got no fork, FORK-EPOCH is 0.
 #include "core/metadata/mirror/mirror_old_rows.h"
+
+#include <inttypes.h>
 
 #include "core/base/hash.h"
 #include "core/protocol/gen/commit_mirror_request.h"
@@ -167,9 +169,33 @@ void mirror_old_rows_read(const struct image *image, struct private_section sect
         mirrored_partition_fence(p);
 }
 
+static int64_t stamp_of(struct slice state, struct slice epochs)
+{
+    return (int64_t)(hash_pair(state.data, state.len, hash_bytes(epochs.data, epochs.len)) >> 1);
+}
+
 int64_t mirror_old_rows_stamp(const struct image *image, struct private_section section)
 {
-    struct slice state = private_section_get(image, section, STATE);
-    struct slice epochs = private_section_get(image, section, EPOCHS);
-    return (int64_t)(hash_pair(state.data, state.len, hash_bytes(epochs.data, epochs.len)) >> 1);
+    return stamp_of(private_section_get(image, section, STATE), private_section_get(image, section, EPOCHS));
+}
+
+int64_t mirror_old_rows_write(struct record_list *records, const struct image *image,
+                              struct private_section section, int32_t round,
+                              const struct mirrored_partition *p)
+{
+    struct arena *arena = records->arena;
+    old_fork f = old_fork_of(p, (old_fork){0});
+    struct slice state = slice_str(
+        arena_printf(arena, "%d %d %" PRId64 " %d %d %" PRId64 " " SLICE_FMT, round, p->cut_epoch,
+                     f.waited ? f.shared_offset : p->cut_offset, f.waited || p->cut_done,
+                     p->mode == MIRROR_MODE_NONE ? 0 : p->fork_epoch, p->fork_offset, SLICE_ARG(p->stop)));
+    struct slice epochs = slice_str(arena_printf(arena, "%d %d %d %d", round, f.followed_epoch, p->copied,
+                                                 f.waited ? f.shared_epoch : -1));
+    private_section_set(records, section, STATE, state);
+    if (!slice_equal(epochs, private_section_get(image, section, EPOCHS)))
+        private_section_set(records, section, EPOCHS, epochs);
+    struct slice kind = p->cut_kind == CUT_OF_DRILL ? DISCARD : RECOPY, row;
+    if (p->cut_kind != CUT_OF_TAIL && !find_row(image, section, kind, p->cut_epoch, &row))
+        private_section_set(records, section, kind, slice_str(arena_printf(arena, "%d", p->cut_epoch)));
+    return stamp_of(state, epochs);
 }

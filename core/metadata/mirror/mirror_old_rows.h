@@ -12,7 +12,10 @@ struct kp_describe_mirrors_response_partition;
 // Changes *p from what it is without any row.
 void mirror_old_rows_read(const struct image *image, struct private_section section,
                           const struct mirrored_topic *t, struct mirrored_partition *p);
-// Changes whenever an earlier release writes the rows.
+// Both return a stamp, which changes with the rows.
+int64_t mirror_old_rows_write(struct record_list *records, const struct image *image,
+                              struct private_section section, int32_t round,
+                              const struct mirrored_partition *p);
 int64_t mirror_old_rows_stamp(const struct image *image, struct private_section section);
 // The topic's round after a fence for this source topic.
 int32_t mirror_old_rows_next_round(const struct mirrored_topic *t, struct uuid source_id);

@@ -316,13 +316,20 @@ bool mirror_delta_matters(const struct image_delta *delta)
     return false;
 }
 
+// A partition's row also changes when it has copied a new epoch, which concerns no coordinator.
+static bool changes_role(const struct image_delta *delta, struct private_section s)
+{
+    struct mirrored_partition a = mirrored_partition_in(delta->from, s.topic, s.index);
+    struct mirrored_partition b = mirrored_partition_in(delta->to, s.topic, s.index);
+    return a.mode != b.mode || a.cut_epoch != b.cut_epoch || a.cut_offset != b.cut_offset ||
+           a.cut_done != b.cut_done || a.fork_epoch != b.fork_epoch || a.fork_offset != b.fork_offset;
+}
+
 bool mirror_delta_changes_roles(const struct image_delta *delta)
 {
     for (const struct delta_config *c = delta->configs; c && c < delta->configs + delta->configs_count; c++) {
         struct private_section s;
-        if (mirror_section_parse(c->type, c->name, &s) &&
-            (s.index < 0 ||
-             !slice_equal(private_section_get(delta->from, s, ROW), private_section_get(delta->to, s, ROW))))
+        if (mirror_section_parse(c->type, c->name, &s) && (s.index < 0 || changes_role(delta, s)))
             return true;
     }
     return false;
@@ -387,7 +394,10 @@ void mirrored_partition_write(struct record_list *records, const struct image *i
                               const struct mirrored_partition *p)
 {
     struct private_section section = mirrored_section(topic, index);
-    int64_t stamp = mirror_old_rows_stamp(image, section);
+    // The coordinators of 0.7.0 notice a cut or a fork only by the old rows, and would leave groups beyond
+    // it.
+    int64_t stamp = cluster_is_upgraded(image) ? mirror_old_rows_stamp(image, section)
+                                               : mirror_old_rows_write(records, image, section, t->round, p);
     char peer[UUID_TEXT_BYTES];
     uuid_format(t->source_id, peer);
     struct slice history = mirror_history_text(&p->history, records->arena);

@@ -49,7 +49,7 @@ enum mirror_action { // of AlterMirror
     MIRROR_PROMOTE,
     MIRROR_FORCE,
     MIRROR_DELETE,
-    MIRROR_PROMOTE_TOPICS, // 0.3.0 refuses this and what follows, where it would ignore a list of topics
+    MIRROR_PROMOTE_TOPICS,
     MIRROR_FORCE_TOPICS,
     MIRROR_DRILL,
     MIRROR_DISCARD,

@@ -223,7 +223,7 @@ static void send_call(struct call *c)
 // ---- inquiries
 
 struct tally {
-    int32_t sent, due, too_old; // calls; the rest are answered
+    int32_t sent, due, of_kafka; // calls; the rest are answered
 };
 
 static struct tally count_calls(const struct inquiry *in)
@@ -232,7 +232,7 @@ static struct tally count_calls(const struct inquiry *in)
     for (int32_t i = 0; i < in->calls_count; i++) {
         const struct call *c = &in->calls[i];
         if (c->state == CALL_DUE && cannot_tell(broker_of(c)))
-            t.too_old++;
+            t.of_kafka++;
         else if (c->state == CALL_DUE)
             t.due++;
         else if (c->state == CALL_SENT)
@@ -259,9 +259,9 @@ static enum unresolved_news judge_silence(struct question *q, struct tally t)
     bool has_heard_all = t.sent + t.due == 0;
     if (in->calls_count != count_coordinators(in->owner->loop->image))
         q->verdict = VERDICT_DEPOSED;
-    else if (t.too_old > 0 && !q->txn.is_superseded)
+    else if (t.of_kafka > 0 && !q->txn.is_superseded)
         return has_heard_all || is_older_than(in, MIXED_WAIT_MS) ? NEWS_UNASKED : NEWS_NONE;
-    else if (has_heard_all && (t.too_old > 0 ? is_older_than(in, DEPOSED_MS) : in->request.confirms))
+    else if (has_heard_all && (t.of_kafka > 0 ? is_older_than(in, DEPOSED_MS) : in->request.confirms))
         q->verdict = VERDICT_UNKNOWN;
     return NEWS_NONE;
 }
@@ -340,7 +340,7 @@ static void ask(struct node_timer *timer)
     struct inquiry *in = LIST_ENTRY(timer, struct inquiry, timer);
     struct tally t = count_calls(in);
     bool asks = lacks_verdict(in);
-    bool begins_to_confirm = asks && t.sent + t.due + t.too_old == 0 && !in->request.confirms;
+    bool begins_to_confirm = asks && t.sent + t.due + t.of_kafka == 0 && !in->request.confirms;
     if (begins_to_confirm)
         in->request.confirms = true;
     for (int32_t i = 0; asks && i < in->calls_count; i++) {

@@ -7,7 +7,6 @@
 #include "core/base/disk_room.h"
 #include "core/base/mem.h"
 #include "core/metadata/mirror/copied.h"
-#include "core/metadata/release.h"
 #include "core/server/partition/partition_query.h"
 #include "core/server/upkeep/tier/tier_resyncer.h"
 #include "core/server/upkeep/upkeep.h"

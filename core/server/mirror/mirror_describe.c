@@ -5,7 +5,6 @@
 #include "core/metadata/mirror/copied.h"
 #include "core/metadata/mirror/mirror_old_rows.h"
 #include "core/metadata/mirror/mirror_switches.h"
-#include "core/metadata/release.h"
 #include "core/protocol/mirror_report.h"
 #include "core/server/mirror/mirror_sync.h"
 #include "core/server/partition/partition_query.h"

@@ -7,7 +7,6 @@
 
 #include "core/base/mem.h"
 #include "core/metadata/mirror/copied.h"
-#include "core/metadata/release.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/commit_mirror_request.h"
 #include "core/server/mirror/mirror_sync.h"

@@ -4,7 +4,6 @@
 // A row stays in the task's memory until the controller has it.
 #include <stdio.h>
 #include "core/base/mem.h"
-#include "core/metadata/release.h"
 #include "core/protocol/copied_change.h"
 #include "core/protocol/gen/commit_copied_request.h"
 #include "core/protocol/gen/commit_copied_response.h"

@@ -5,7 +5,6 @@
 #include "core/server/mirror/mirror_sync_groups.h"
 
 #include <stdlib.h>
-#include "core/metadata/release.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/describe_share_group_offsets_request.h"
 #include "core/protocol/gen/list_groups_request.h"

@@ -13,7 +13,6 @@
 
 #include <stdlib.h>
 #include "core/metadata/private_state.h"
-#include "core/metadata/release.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/alter_share_group_offsets_request.h"
 #include "core/protocol/gen/alter_share_group_offsets_response.h"

@@ -17,7 +17,6 @@
 #include "core/server/tier/tier_priv.h"
 
 #include "core/base/mem.h"
-#include "core/metadata/release.h"
 #include "core/server/replica_manager/replica_internal.h"
 #include "storage/aside/log_cutoff.h"
 #include "storage/format/producer_state.h"

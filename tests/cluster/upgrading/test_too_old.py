@@ -131,6 +131,17 @@ def test_a_node_that_started_first_stops_when_the_others_are_old(old):
     old.write()
 
 
+def test_an_empty_node_that_started_first_stops_too(cluster, old):
+    old.stop()
+    added = cluster.add(13, roles='broker', bootstrap=old.nodes[0].bootstrap)
+    added.format(cluster.cluster_id)
+    start_new(added)
+    kraft.wait_for('start', lambda: 'version=0.8' in added.log_tail())
+    start_all(old.all)
+    assert_exits(added)
+    old.write()
+
+
 def test_a_cluster_that_was_stopped_whole_starts_and_sends_old_programs_away(old):
     old.stop()
     late_controller, late_broker = old.controllers[2], old.nodes[1]
@@ -146,6 +157,8 @@ def test_a_cluster_that_was_stopped_whole_starts_and_sends_old_programs_away(old
     kraft.wait_for('refusal of the controller', lambda: 'too old for this cluster' in late_controller.log_tail(), 60)
     assert all(node.running() for node in first)
     assert late_broker.id not in kraft.live_brokers(old.nodes[0].port)
+    old.nodes[0].stop()
+    old.nodes[0].start()
 
     for node in late_controller, late_broker:
         node.kill()

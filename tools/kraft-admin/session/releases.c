@@ -34,12 +34,13 @@ json_t *releases_json(struct releases releases, node_id id)
 }
 
 // Today's nodes do not run beside outdated ones. So if one of today's is listed, an outdated entry is the
-// registration of a node that was stopped before the upgrade.
+// registration of a node that was stopped before the upgrade. Only a node of 0.7.0 would still wait for it.
 int releases_refuse_outdated(struct admin *a, const char *cluster)
 {
     static const char *const outdated[] = {"0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"};
     struct slice told = releases_read(a).told;
-    if (kp_tag_find_node_of_release(told, release_name(RELEASE_CURRENT)) >= 0)
+    if (kp_tag_find_node_of_release(told, release_name(RELEASE_CURRENT)) >= 0 &&
+        kp_tag_find_node_of_release(told, release_name(RELEASE_PREVIOUS)) < 0)
         return ADMIN_OK;
     const char *why = slice_is_null(told) ? "it has not told which releases its nodes run" : NULL;
     for (size_t i = 0; !why && i < sizeof outdated / sizeof *outdated; i++) {

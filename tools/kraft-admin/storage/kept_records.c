@@ -184,7 +184,7 @@ static void ask_brokers(struct admin *a, const struct inventory *inv, struct sur
          call = call->next) {
         struct keeper *b = call->data;
         struct kp_manage_set_aside_response r;
-        if (admin_answer(a, call, &r) != 0 || r.error_code != KE_NONE || !r.has_copies)
+        if (admin_answer(a, call, &r) != 0 || r.error_code != KE_NONE)
             continue;
         if (r.copies_count > 0)
             qsort(r.copies, (size_t)r.copies_count, sizeof *r.copies, by_partition);

@@ -53,7 +53,7 @@ int history_timeline(struct admin *a)
         return admin_failed(a, rc);
     if (rc == 0 && r.error_code != KE_NONE && r.error_code != KE_UNSUPPORTED_VERSION)
         return admin_refusal(a, SLICE_LIT("cluster"), r.error_code, r.error_message);
-    if (rc != 0 || !r.has_timeline)
+    if (rc != 0 || r.error_code != KE_NONE)
         return admin_refused(a, "the timeline needs an active controller of Kraft");
     json_t *rows = json_array();
     bool reverses = begins_with_newest(a);

@@ -8,7 +8,6 @@
 #include "core/server/upkeep/undo/removal_work.h"
 
 #include "core/base/mem.h"
-#include "core/metadata/release.h"
 #include "core/protocol/gen/report_history_request.h"
 #include "core/server/broker/broker.h"
 #include "core/server/replica_manager/replica_internal.h"

@@ -438,6 +438,20 @@ static void an_operators_minimum_of_an_internal_topic_stays(void **state)
     assert_int_equal(minimum_of_transactions(k), 3);
 }
 
+static void a_stopped_old_broker_does_not_make_an_operators_minimum_pass_for_a_files(void **state)
+{
+    struct cluster *k = &((struct flight *)*state)->k;
+    start_with(k, 1, FEATURE_TRANSACTIONS_MIN_ISR, 1);
+    assert_int_equal(cluster_create(k, TRANSACTIONS, 1, -1), KE_NONE);
+    cluster_set_config(k, CONFIG_RESOURCE_TOPIC, TRANSACTIONS, MIN_ISR, "2");
+    struct kp_broker_registration_request *old = cluster_registration(k, 2, 102, NULL);
+    old->features[old->features_count - 1].max_supported_version = RELEASE_PREVIOUS - 1;
+    cluster_store_registration(k, old);
+    start_with(k, 1, FEATURE_TRANSACTIONS_MIN_ISR, 1);
+    assert_true(slice_equal_str(
+        image_config_value(k->img, CONFIG_RESOURCE_TOPIC, SLICE_LIT(TRANSACTIONS), SLICE_LIT(MIN_ISR)), "2"));
+}
+
 static void the_minimum_that_an_earlier_release_copied_from_a_file_follows_too(void **state)
 {
     struct cluster *k = &((struct flight *)*state)->k;
@@ -474,6 +488,7 @@ TEST_GROUP("default_copies")
         T(an_operators_minimum_of_one_stays_until_it_is_deleted),
         T(the_minimum_of_an_internal_topic_follows_the_files),
         T(an_operators_minimum_of_an_internal_topic_stays),
+        T(a_stopped_old_broker_does_not_make_an_operators_minimum_pass_for_a_files),
         T(the_minimum_that_an_earlier_release_copied_from_a_file_follows_too),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

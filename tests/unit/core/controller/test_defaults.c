@@ -175,6 +175,15 @@ static void the_first_upgraded_broker_does_not_decide_what_the_others_have_yet_t
     assert_non_null(strstr(obstacle(k, 2), "would refuse large records"));
 }
 
+static void the_silent_files_of_stopped_old_brokers_outvote_a_short_retention(void **state)
+{
+    struct cluster *k = pair(state, DAY, STOCK, OLD_RELEASE);
+    boot(k, 3, STOCK, OLD_RELEASE);
+    boot(k, 1, DAY, SAME_DISK);
+    boot(k, 4, STOCK, SAME_DISK);
+    assert_int_equal(days_on(k, 4), 7);
+}
+
 static void a_lost_line_does_not_win_by_staying_last(void **state)
 {
     struct cluster *k = pair(state, MONTH, MONTH, SAME_DISK);
@@ -335,6 +344,7 @@ TEST_GROUP("defaults")
         T(what_all_remaining_brokers_have_retained_becomes_the_default),
         T(one_edit_does_not_carry_the_files_of_new_brokers),
         T(the_first_upgraded_broker_does_not_decide_what_the_others_have_yet_to_tell),
+        T(the_silent_files_of_stopped_old_brokers_outvote_a_short_retention),
         T(a_lost_line_does_not_win_by_staying_last),
         T(a_broker_that_joins_during_an_upgrade_follows_the_old_ones),
         T(an_upgrade_keeps_each_brokers_value_and_no_move_shortens_one),

@@ -17,6 +17,7 @@
 #include "core/protocol/gen/incremental_alter_configs_response.h"
 #include "tests/unit/core/controller/cluster.h"
 #include "tests/unit/test_group.h"
+#include "core/metadata/delta.h"
 
 #define NAME SLICE_LIT("dr")
 #define PEER SLICE_LIT("peer")
@@ -523,6 +524,27 @@ static void a_row_that_an_earlier_release_writes_outdates_the_history(void **sta
     expect_history("2 peer 0 0 0 0 here 3 8 8 0");
 }
 
+static void coordinators_of_both_releases_notice_a_fork(void **state)
+{
+    assert_int_equal(alter(MIRROR_CREATE, NULL), KE_NONE);
+    assert_int_equal(commit_topic("t", 2, false), KE_NONE);
+    assert_int_equal(alter(MIRROR_FORCE, NULL), KE_NONE);
+    for (partition_id index = 0; index < 2; index++) {
+        struct image *before = image_ref(k->img);
+        report_fork("t", index, 5);
+        struct image_delta *delta = image_diff(before, k->img);
+        assert_true(mirror_delta_changes_roles(delta));
+        image_delta_free(delta);
+        image_unref(before);
+        struct slice old_row =
+            private_section_get(k->img, mirrored_section(id_of("t"), index), SLICE_LIT("state"));
+        assert_int_equal(slice_is_null(old_row), index == 0);
+        struct kp_broker_registration_request *in = cluster_registration(k, 9, 109, NULL);
+        in->features[in->features_count - 1].max_supported_version = RELEASE_PREVIOUS;
+        assert_int_equal(cluster_register(k, in), KE_NONE);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
 TEST_GROUP("mirror_switches")
@@ -536,6 +558,7 @@ TEST_GROUP("mirror_switches")
         TEST(a_source_adopts_only_the_topics_of_its_switch),
         TEST(a_standby_is_promoted_only_in_order_and_in_time),
         TEST(a_drill_of_many_partitions_begins_and_ends_in_steps),
+        TEST(coordinators_of_both_releases_notice_a_fork),
         TEST(a_late_discard_leaves_a_real_promotion_alone),
         TEST(a_leader_that_has_missed_the_cut_shares_only_what_lies_below_it),
         TEST(a_fork_that_confirms_the_cut_shares_all_that_was_copied),
