@@ -102,6 +102,15 @@ json_t *health_survival(const struct view *v)
     return out;
 }
 
+json_t *health_backup(const struct view *v)
+{
+    const struct kp_describe_problems_response *r = v->round->problems.answer;
+    if (!r || r->backup_location.len == 0)
+        return json_null();
+    return json_pack("{s:o, s:I, s:I}", "location", reply_string(r->backup_location), "time_ms",
+                     (json_int_t)r->backup_time_ms, "age_ms", (json_int_t)r->backup_age_ms);
+}
+
 // Scripts read `problems`. The page prefers `problems_by_rack`, which exists while a rack is lost, and to
 // both `problems_by_node`, which exists while a dead node has caused further warnings.
 json_t *health_problems(const struct view *v)

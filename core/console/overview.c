@@ -129,6 +129,7 @@ void overview_serve(struct monitor *m, struct http_call *call)
     json_object_set_new(out, "cluster_id", reply_string(slice_str(m->server ? m->server->cluster_id : NULL)));
     json_object_update_new(out, health_problems(v));
     json_object_set_new(out, "survival", health_survival(v));
+    json_object_set_new(out, "backup", health_backup(v));
     json_object_set_new(out, "totals", totals_of(v));
     json_object_set_new(out, "quorum", quorum_of(&v->round->quorum));
     json_object_set_new(out, "other_consoles", other_consoles(v));

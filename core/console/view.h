@@ -57,5 +57,6 @@ bool view_is_unreachable(const struct view *v, const struct image_broker *b); //
 
 json_t *health_problems(const struct view *v); // the overview's lists of them, the worst first
 json_t *health_survival(const struct view *v); // JSON's null unless the active controller has told it
+json_t *health_backup(const struct view *v);   // the same
 
 #endif

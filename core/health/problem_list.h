@@ -284,6 +284,11 @@ PROBLEM(RESTORE_UNFINISHED, "restore_unfinished", WARNING, "partitions",
     "unless kraft-admin backup restore is still running, run that command again. The restore continues "
     "where it has stopped, and 'kraft-admin topics offsets {topic}' shows its progress. To abandon the "
     "restore, delete the topic")
+PROBLEM(BACKUPS_STOPPED, "backups_stopped", WARNING, "history",
+    "regular backups to 1 location have stopped", "regular backups to {count} locations have stopped",
+    "check the machine or the job that runs kraft-admin backup create, and read its log. This warning ends "
+    "with the next backup that succeeds. If you have stopped the backups on purpose, end it with kraft-admin "
+    "accept ID, for which 'kraft-admin history' has the ID")
 PROBLEM(GIVE_UP_UNFINISHED, "give_up_unfinished", WARNING, "partitions",
     "1 partition has damaged records that were given up, but that a replica may still hold",
     "{count} partitions have damaged records that were given up, but that a replica may still hold",

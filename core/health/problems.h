@@ -48,6 +48,7 @@ struct finding {
     uint32_t details;   // that were offered
 };
 
+struct last_backup;
 struct survival;
 
 // Start with only `arena` set, which holds everything.
@@ -56,6 +57,7 @@ struct problems {
     struct finding *first; // the worst first
     const struct survival
         *survival; // of the same moment; NULL unless the active controller has made the list
+    const struct last_backup *backup; // the same
 };
 
 // Counts one more case of a problem, and copies the subject. `detail_format` may be NULL.

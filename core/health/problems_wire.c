@@ -2,6 +2,7 @@
 // Writes and reads the findings of a DescribeProblems response.
 #include "core/health/problems_wire.h"
 
+#include "core/controller/backup/backup_log.h"
 #include "core/health/survival.h"
 
 #define FINDINGS_TAKEN_MAX 8192 // of one response; the worst come first
@@ -43,6 +44,11 @@ struct kp_describe_problems_response problems_to_response(const struct problems 
                            .next_step = slice_str(finding_next_step(f, list->arena))};
     if (list->survival)
         write_survival(&out, list->survival, list->arena);
+    if (list->backup) {
+        out.backup_location = list->backup->location;
+        out.backup_time_ms = list->backup->taken;
+        out.backup_age_ms = list->backup->age_ms;
+    }
     return out;
 }
 

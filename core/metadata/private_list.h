@@ -38,6 +38,7 @@ PRIVATE(DERIVED_CONFIGS, "derived-configs", CLUSTER, KEPT,
 PRIVATE(TOPIC_DEFAULTS, "topic.defaults", CLUSTER, KEPT, "NAME = LINE", "metadata/cluster_defaults.h")
 PRIVATE(EDITED_DEFAULTS, "topic.defaults.edited/", NUMBER, KEPT, "NAME = LINE", "metadata/cluster_defaults.h")
 PRIVATE(RETAINED_DEFAULTS, "topic.defaults/", NUMBER, KEPT, "NAME = LINE", "metadata/cluster_defaults.h")
+PRIVATE(BACKUPS, "backups", CLUSTER, KEPT, "KIND LOCATION = ID TOOK-MS FIRST NEWEST GAP...", "controller/backup/backup_log.h")
 PRIVATE(DRAINED, "drained", CLUSTER, KEPT, "BROKER = true", "controller/moves/drain.h")
 PRIVATE(FORMER_DIRS, "former.dirs", CLUSTER, KEPT, "BROKER/DIRECTORY-ID = STATE OFFSET [BROKER-EPOCH]", "controller/former_dirs.h")
 PRIVATE(NODE_LOGINS, "node.logins", CLUSTER, KEPT, "NODE.LISTENER = MECHANISM STAMP GUARD HOST USER", "controller/security/node_logins.h")

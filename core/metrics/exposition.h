@@ -68,6 +68,7 @@ void metrics_damage(struct exposition *e);
 void metrics_problems(struct exposition *e);
 void metrics_failover(struct exposition *e);
 void metrics_autopilot(struct exposition *e);
+void metrics_backup(struct exposition *e);
 void metrics_tier(struct exposition *e);
 void metrics_mirrors(struct exposition *e);
 void metrics_groups(struct exposition *e);

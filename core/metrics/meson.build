@@ -2,6 +2,7 @@
 metrics_sources = files(
   'exposition.c',
   'metrics_autopilot.c',
+  'metrics_backup.c',
   'metrics_damage.c',
   'metrics_failover.c',
   'metrics_groups.c',

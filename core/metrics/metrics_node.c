@@ -210,6 +210,7 @@ void metrics_render(struct monitor *m, bool shows_names, struct strbuf *out)
         metrics_problems(&e);
         metrics_failover(&e);
         metrics_autopilot(&e);
+        metrics_backup(&e);
     }
     if (m->server && m->server->opts.tls)
         write_certificates(&e, m->server->opts.tls);

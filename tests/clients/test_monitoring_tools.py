@@ -113,6 +113,23 @@ def test_an_expiring_authority_alerts_with_its_name(tmp_path):
 
 
 @needs('promtool')
+def test_one_alert_gives_the_age_when_regular_backups_stop(tmp_path):
+    def run(stopped, **more):
+        series = {'kraft_problems{code="backups_stopped",severity="warning",kafka_cluster="c"}': stopped,
+                  'kraft_backup_age_seconds{kafka_cluster="c"}': 3 * 86400}
+        return {'interval': '1m', 'input_series': [{'series': name, 'values': f'{value}x200'} for name, value in series.items()],
+                'promql_expr_test': [{'expr': 'count by (alertname) (ALERTS{alertstate="firing"})', 'eval_time': '3h',
+                                      'exp_samples': [{'labels': '{alertname="KraftBackupsStopped"}', 'value': 1}] * stopped}], **more}
+    rule = (FILES / 'alerts.yml').read_text().split('- alert: KraftBackupsStopped')[1]
+    annotations = {key: re.search(rf'{key}: "?(.*?)"?$', rule, re.M)[1] for key in ('description', 'problems', 'runbook')}
+    annotations['summary'] = 'Regular backups have stopped. The last whole one is 3d 0h 0m 0s old'
+    named = {'alertname': 'KraftBackupsStopped', 'eval_time': '3h',
+             'exp_alerts': [{'exp_labels': {'kafka_cluster': 'c', 'severity': 'warning'}, 'exp_annotations': annotations}]}
+    (tmp_path / 'tests.yml').write_text(json.dumps({'rule_files': [str(FILES / 'alerts.yml')], 'tests': [run(0), run(1, alert_rule_test=[named])]}))
+    subprocess.run(['promtool', 'test', 'rules', tmp_path / 'tests.yml'], check=True)
+
+
+@needs('promtool')
 def test_a_time_lag_alerts_unless_the_group_keeps_up(tmp_path):
     series = {f'kraft_consumer_group_lag_seconds{{group="{group}",topic="t",partition="0"}}': '400x20' for group in ('hourly', 'slow', 'unknown')}
     series |= {f'kraft_consumer_group_keeping_up{{group="{group}",topic="t"}}': values for group, values in (('hourly', '1x20'), ('slow', '0x20'))}

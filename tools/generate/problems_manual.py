@@ -35,6 +35,7 @@ PROCEDURES = {
     'repair/disks.md': 'log_dir_offline log_dir_replaced',
     'repair/disks.md#retire-a-disk-that-works': 'drained_dir_in_use',
     'repair/disks.md#a-disk-is-full': 'log_dir_full log_dir_low',
+    'prepare/backup.md#when-backups-stop': 'backups_stopped',
     'prepare/backup.md#restore': 'restore_unfinished',
     'reference/directory-restore.md': 'restore_set_aside restore_unconfirmed commit_beyond_end',
     'develop/topics.md#retention': 'expired_on_arrival',

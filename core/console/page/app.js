@@ -52,6 +52,7 @@ function drawSummary() {
     quorum ? share('Controllers', quorum.caught_up, quorum.voters) : total('Controllers', totals.voters ? `${totals.voters_answering} / ${totals.voters}` : '?', 'critical'),
     total('Topics', count(totals.topics)), total('Partitions', count(totals.partitions)),
     total('Groups', atLeast(totals.groups, totals.groups_reported, count)), total('Stored', atLeast(totals.size, totals.size_reported, bytes)),
+    ...overview.backup ? [total('Last backup', el('span', {title: overview.backup.location}, `${duration(overview.backup.age_ms)} ago`))] : [],
     ...tiered ? [total('Remote', atLeast(totals.remote_size, totals.remote_size_reported, bytes))] : []]);
   byId('tiers-link').hidden = !tiered;
   byId('mirrors-link').hidden = !totals.mirrors;

@@ -2,6 +2,7 @@
 // DescribeHistory, AlterHistory and ReportHistory, and the sweep of old events.
 #include "core/controller/undo/controller_history.h"
 
+#include "core/controller/backup/controller_schedules.h"
 #include "core/controller/undo/event_kind.h"
 #include "core/controller/undo/event_parts.h"
 #include "core/controller/undo/history_limits.h"
@@ -164,6 +165,8 @@ void controller_describe_history(struct controller *c, const struct kp_describe_
         if (in->id >= 0)
             entry->parts = event_parts(c, e, &entry->parts_count);
     }
+    if (may_see_all(c))
+        controller_list_stopped_schedules(c, in->id, out);
     struct refusal no = in->id >= 0 && out->entries_count == 0 ? no_entry(c, in->id) : NO_REFUSAL;
     out->error_code = (int16_t)no.code;
     out->error_message = no.text;
@@ -225,13 +228,15 @@ static struct refusal alter(struct controller *c, const struct kp_alter_history_
 void controller_alter_history(struct controller *c, const struct kp_alter_history_request *in,
                               struct kp_alter_history_response *out, struct record_list *records)
 {
+    kp_alter_history_response_init(out);
+    if (may_see_all(c) && controller_alter_stopped_schedule(c, in, out, records))
+        return;
     uint32_t before = records->count;
     struct undo undo = {
         .name = in->name, .replaces = in->replaces, .outcome = SLICE_NULL, .advice = SLICE_NULL};
     struct refusal no = alter(c, in, &undo, records);
     if (no.code != KE_NONE || in->validate_only)
         records->count = before;
-    kp_alter_history_response_init(out);
     out->error_code = (int16_t)no.code;
     out->error_message = no.text;
     out->topic = arena_dup_slice(c->arena, undo.name);

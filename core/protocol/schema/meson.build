@@ -125,6 +125,7 @@ schema_files = files(
   'kraft/pace_report.schema',
   'kraft/reach_report.schema',
   'kraft/recopy_mirror.schema',
+  'kraft/report_backup.schema',
   'kraft/report_history.schema',
   'kraft/report_load.schema',
   'kraft/report_logins.schema',

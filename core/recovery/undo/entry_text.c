@@ -4,6 +4,7 @@
 
 #include "core/base/strbuf.h"
 #include "core/base/unit_text.h"
+#include "core/controller/backup/controller_schedules.h"
 #include "core/controller/undo/history.h"
 #include "core/controller/loss/losses.h"
 #include "core/controller/loss/restores.h"
@@ -301,6 +302,12 @@ static const char *advise(const struct entry *e, struct arena *arena)
 
 static const char *advise_on_event(const struct entry *e, struct arena *arena)
 {
+    if (slice_equal_str(e->event->type, SCHEDULE_ENTRY_TYPE))
+        return arena_printf(
+            arena,
+            "The next backup that succeeds ends the entry. If you have stopped the backups on "
+            "purpose, 'kraft-admin accept %s' closes it.",
+            e->id);
     if (entry_can_be_undone(e))
         return arena_printf(arena,
                             "'kraft-admin undo %s' brings it back. 'kraft-admin accept %s' erases what is "

@@ -137,6 +137,7 @@ API(READ_SHARE_GROUP_STATE_SUMMARY, api_share_group_state, NONE, BETWEEN_NODES,
 API(RECOPY_MIRROR, forward_handler, api_recopy_mirror, CLUSTER(ALTER))
 API(REMOVE_RAFT_VOTER, forward_handler, api_remove_raft_voter, CLUSTER(ALTER))
 API(RENEW_DELEGATION_TOKEN, api_renew_delegation_token, api_renew_delegation_token, PER_RESOURCE)
+API(REPORT_BACKUP, api_report_backup_on_broker, api_report_backup, CLUSTER(CLUSTER_ACTION))
 API(REPORT_HISTORY, NONE, api_report_history, BETWEEN_NODES)
 API(REPORT_LOAD, NONE, api_report_load, BETWEEN_NODES)
 API(REPORT_LOGINS, NONE, api_report_logins, BETWEEN_NODES)

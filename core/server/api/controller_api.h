@@ -49,6 +49,26 @@
         refuse_with(rq, KE_CLUSTER_AUTHORIZATION_FAILED);                                                    \
     }
 
+// api_<message>_on_broker of an API that a client can do without. Unlike a closed connection, its error tells
+// a controller that lacks the API, and so finds the Envelope invalid, from one that does not answer. The room
+// is for the Envelope, and its copy on the way out.
+#define CONTROLLER_API_OPTIONAL(message)                                                                     \
+    static void forwarded_cb(struct request *rq, int16_t error, struct slice answer, void *data)             \
+    {                                                                                                        \
+        struct kp_##message##_response out;                                                                  \
+        kp_##message##_response_init(&out);                                                                  \
+        out.error_code = (int16_t)(error == KE_INVALID_REQUEST ? KE_UNSUPPORTED_VERSION : error);            \
+        if (slice_is_null(answer))                                                                           \
+            REQUEST_REPLY(rq, message##_response, &out);                                                     \
+        else                                                                                                 \
+            request_reply_raw(rq, answer);                                                                   \
+    }                                                                                                        \
+    void api_##message##_on_broker(struct request *rq)                                                       \
+    {                                                                                                        \
+        if (REQUEST_DECODE(rq, message##_request) && request_has_room(rq, 2, rq->frame.len))                 \
+            forward_bytes(request_broker(rq)->forwarder, rq, rq->frame, forwarded_cb, NULL);                 \
+    }
+
 // `fail` of an API whose response has one error code at its top.
 #define CONTROLLER_API_FAIL(message)                                                                         \
     static void fail(struct controller_op *op, enum kafka_error error)                                       \

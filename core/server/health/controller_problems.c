@@ -4,6 +4,7 @@
 #include "core/server/health/node_problems.h"
 
 #include "core/base/mem.h"
+#include "core/controller/backup/backup_log.h"
 #include "core/controller/file_counts.h"
 #include "core/controller/moves/move_stalls.h"
 #include "core/controller/security/lockout.h"
@@ -216,6 +217,7 @@ struct cluster_state {
     const struct image *image; // one reference; NULL unless this is the active controller
     struct survival_voters voters;
     struct full_dirs full;
+    time_ms now;
     bool serving;
 };
 
@@ -245,6 +247,7 @@ static struct cluster_state examine_on_loop(struct problems *list, struct contro
     struct cluster_state state = {.opts = cn->opts.controller,
                                   .image = image_ref(controller_node_image(cn)),
                                   .voters = examine_quorum(list, cn),
+                                  .now = node_wall(cn->opts.node),
                                   .serving = controller_node_is_serving(cn)};
     if (state.serving) {
         state.full = list_full_dirs(&cn->sessions, list->arena);
@@ -260,6 +263,15 @@ static bool is_voter(void *voters, node_id id)
     return broker_list_has(*(const struct broker_list *)voters, id);
 }
 
+static void examine_backups(struct problems *list, const struct image *image, time_ms now)
+{
+    struct backup_state state = backup_state_of(image, now, list->arena);
+    list->backup = arena_dup(list->arena, &state.last, sizeof state.last);
+    for (int32_t i = 0; i < state.stopped_count; i++)
+        problems_add(list, PROBLEM_BACKUPS_STOPPED, OF_CLUSTER, SLICE_FMT " (%s)",
+                     SLICE_ARG(state.stopped[i].location), state.stopped[i].evidence);
+}
+
 // Any thread. Releases the image.
 static void examine_metadata(struct problems *list, struct cluster_state state)
 {
@@ -273,6 +285,7 @@ static void examine_metadata(struct problems *list, struct cluster_state state)
     if (state.serving)
         list->survival = survival_of(image_visible(state.image), state.voters, state.full,
                                      state.opts->min_insync_replicas, list->arena);
+    examine_backups(list, image_visible(state.image), state.now);
     examine_logins(list, &c);
     examine_authorizers(list, &c);
     if (state.serving && lockout_nobody_can_grant(&c))

@@ -124,7 +124,7 @@ def test_the_alerts_and_the_dashboard_use_existing_names(busy):
     alerts = (MONITORING / 'alerts.yml').read_text()
     used = set(re.findall(r'\b(?:kafka|kraft|process)_\w+', alerts + (MONITORING / 'dashboard.json').read_text()))
     unused = ('kraft_broker_demoted', 'kraft_demoted_', 'kraft_tls_', 'kraft_oauth_', 'kraft_share_group_', 'kraft_tier_', 'kraft_mirror_',
-              f'{TOPICS}remote')  # features that this cluster does not use
+              'kraft_backup_', f'{TOPICS}remote')  # features that this cluster does not use
     until('the first examination', lambda: 'kraft_survival' in Metrics(*busy.all).series)
     assert {name for name in used - set(Metrics(*busy.all).series) if not name.startswith(unused)} == {'kafka_cluster'}
 

@@ -142,6 +142,18 @@ static void report_survival(struct health *h, const struct kp_describe_problems_
     json_object_set_new(h->report, "survival", survival);
 }
 
+static void report_backup(struct health *h, const struct kp_describe_problems_response *r)
+{
+    if (r->backup_location.len == 0)
+        return;
+    const char *sentence = arena_printf(&h->a->arena, "the last whole backup is %s old, in " SLICE_FMT,
+                                        units_period(r->backup_age_ms).text, SLICE_ARG(r->backup_location));
+    json_object_set_new(h->report, "backup",
+                        json_pack("{s:o, s:o, s:I, s:I}", "message", admin_text(slice_str(sentence)),
+                                  "location", admin_text(r->backup_location), "time_ms",
+                                  (json_int_t)r->backup_time_ms, "age_ms", (json_int_t)r->backup_age_ms));
+}
+
 // Returns whether it has told its problems.
 static bool ask_controller(struct health *h)
 {
@@ -168,6 +180,7 @@ static bool ask_controller(struct health *h)
         miss_controller(h, rc ? h->a->err.text : kafka_error_name(r.error_code));
     problems_take_response(&h->found, &r);
     report_survival(h, &r);
+    report_backup(h, &r);
     return rc == 0 && r.error_code == KE_NONE;
 }
 

@@ -31,7 +31,7 @@ void health_print(struct admin *a, json_t *report)
     static const struct view verdict = {.line = "{healthy?healthy:not healthy}: " TOTALS};
     static const struct view partial_verdict = {
         .line = "{healthy?healthy as far as checked:not healthy}: " TOTALS};
-    static const struct view survival = {.line = "  {message}"};
+    static const struct view fact = {.line = "  {message}"};
     static const struct view unchecked = {.line = "  not checked: {message}"};
     static const struct view problem = {.line = "  {severity}: {message}\n    next: {next}"};
     static const struct view mirror = {
@@ -41,7 +41,8 @@ void health_print(struct admin *a, json_t *report)
         (void)admin_print(a, json_incref(report), &verdict);
     } else {
         wrap_print(complete ? &verdict : &partial_verdict, report, table_screen_width(), stdout);
-        wrap_print(&survival, json_object_get(report, "survival"), table_screen_width(), stdout);
+        wrap_print(&fact, json_object_get(report, "survival"), table_screen_width(), stdout);
+        wrap_print(&fact, json_object_get(report, "backup"), table_screen_width(), stdout);
         wrap_print(&mirror, json_object_get(report, "mirrors"), table_screen_width(), stdout);
         print_rows(&problem, json_object_get(report, "problems"), "problem");
         print_rows(&problem, json_object_get(report, "warnings"), "problem");

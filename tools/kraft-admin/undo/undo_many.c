@@ -8,6 +8,7 @@
 #include "core/metadata/topic_name.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/undo/history.h"
+#include "core/controller/backup/controller_schedules.h"
 
 #define SUFFIX_BYTES 30 // of "-undone-ID"
 
@@ -49,7 +50,8 @@ static bool has_removed_something(const struct entry *e)
     bool has_loss = false;
     for (int32_t i = 0; i < e->parts_count; i++)
         has_loss |= entry_part_has_loss(&e->parts[i]);
-    return e->event || has_loss || entry_can_be_undone(e);
+    return (e->event && !slice_equal_str(e->event->type, SCHEDULE_ENTRY_TYPE)) || has_loss ||
+           entry_can_be_undone(e);
 }
 
 static int choose_by_time(struct admin *a, const struct history *h, bool *chosen)

@@ -3,6 +3,7 @@ server_sources += files(
   'api_act_for_client.c',
   'api_allocate_producer_ids.c',
   'api_alter_demotion.c',
+  'api_report_backup.c',
   'api_alter_partition.c',
   'api_assign_replicas_to_dirs.c',
   'api_await_probe.c',

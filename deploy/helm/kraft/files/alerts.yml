@@ -15,12 +15,12 @@ groups:
           runbook: Run `kraft-admin health`, which prints the problem and the next step.
 
       - alert: KraftLastingProblem
-        expr: max by (kafka_cluster, code) (kraft_problems{severity="warning", code!~"single_replica|no_spare_replica|forgotten_early"}) > 0
+        expr: max by (kafka_cluster, code) (kraft_problems{severity="warning", code!~"single_replica|no_spare_replica|forgotten_early|backups_stopped"}) > 0
         for: 2h
         labels: {severity: warning}
         annotations:
           summary: 'The cluster has had the problem {{ $labels.code }} for 2 hours'
-          description: A node has reported a warning other than `single_replica`, `no_spare_replica` or `forgotten_early` for 2 hours.
+          description: A node has reported a warning other than `single_replica`, `no_spare_replica`, `forgotten_early` or `backups_stopped` for 2 hours.
           runbook: Run `kraft-admin health`, which prints the problem and the next step.
 
       - alert: KraftNodeDown
@@ -400,6 +400,17 @@ groups:
           description: Retention and compaction have been paused for an hour.
           problems: cleanup_paused
           runbook: "Run `kraft-admin health`. For `cleanup_paused`: Check the retention of the topics, which a restore may have changed, then run `kraft-admin cleanup resume`."
+
+      - alert: KraftBackupsStopped
+        # After an outage of the whole cluster, an hourly schedule gets its turn first.
+        expr: max by (kafka_cluster) (kraft_problems{code="backups_stopped"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: 'Regular backups have stopped{{ with printf "max(kraft_backup_age_seconds{kafka_cluster=%q})" $labels.kafka_cluster | query }}. The last whole one is {{ . | first | value | humanizeDuration }} old{{ end }}'
+          description: Regular backups have been overdue for an hour.
+          problems: backups_stopped
+          runbook: "Run `kraft-admin health`. For `backups_stopped`: Check the machine or the job that runs kraft-admin backup create, and read its log. This warning ends with the next backup that succeeds. If you have stopped the backups on purpose, end it with kraft-admin accept ID, for which `kraft-admin history` has the ID. See docs/prepare/backup.md#when-backups-stop."
 
       - alert: KraftTierUploadsLate
         expr: kraft_tier_upload_lag_seconds > 900
