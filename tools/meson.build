@@ -109,6 +109,7 @@ admin_sources = files(
   'kraft-admin/controllers/quorum_backup.c', 'kraft-admin/controllers/quorum_describe.c',
   'kraft-admin/controllers/quorum_replace.c', 'kraft-admin/controllers/quorum_transfer.c',
   'kraft-admin/backup/coverage.c', 'kraft-admin/backup/expire_files.c', 'kraft-admin/backup/file_list.c',
+  'kraft-admin/backup/archived.c', 'kraft-admin/backup/feature_levels.c', 'kraft-admin/backup/report.c',
   'kraft-admin/backup/lapsed_lock.c', 'kraft-admin/backup/prefetch.c',
   'kraft-admin/backup/access.c', 'kraft-admin/backup/access_restore.c', 'kraft-admin/backup/archive.c',
   'kraft-admin/backup/command.c', 'kraft-admin/backup/create.c', 'kraft-admin/backup/create_topic.c',

@@ -99,6 +99,8 @@ static struct outcome explain_refusal(const struct s3_request *r, const struct h
         if (r->call->reply)
             r->call->reply->is_locked = true;
     }
+    if (r->call->reply)
+        r->call->reply->is_archived = strcmp(e.code, "InvalidObjectState") == 0;
     const char *region = response->bucket_region[0] ? response->bucket_region : e.region;
     struct strbuf text = {0};
     strbuf_printf(&text, "HTTP %ld%s%s", response->status, e.code[0] ? " " : "", e.code);

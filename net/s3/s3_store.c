@@ -217,6 +217,26 @@ static const char *decode_key(struct page *p, const char *text)
     return found;
 }
 
+static enum store_class class_of(const char *name)
+{
+    static const char *const instant[] = {"",
+                                          "STANDARD",
+                                          "STANDARD_IA",
+                                          "ONEZONE_IA",
+                                          "GLACIER_IR",
+                                          "REDUCED_REDUNDANCY",
+                                          "EXPRESS_ONEZONE",
+                                          "OUTPOSTS",
+                                          "NEARLINE",
+                                          "COLDLINE"};
+    for (size_t i = 0; i < sizeof instant / sizeof *instant; i++)
+        if (strcmp(name, instant[i]) == 0)
+            return STORE_CLASS_INSTANT;
+    if (strcmp(name, "GLACIER") == 0 || strcmp(name, "DEEP_ARCHIVE") == 0)
+        return STORE_CLASS_ARCHIVE;
+    return strcmp(name, "INTELLIGENT_TIERING") == 0 ? STORE_CLASS_TIERING : STORE_CLASS_UNKNOWN;
+}
+
 static void page_element_cb(void *data, const char *path, const char *text)
 {
     static const char root[] = "ListBucketResult";
@@ -233,6 +253,8 @@ static void page_element_cb(void *data, const char *path, const char *text)
         p->reading.bytes = (uint64_t)size;
     else if (strcmp(path, "/Contents/LastModified") == 0)
         p->reading.modified = xml_read_time(text);
+    else if (strcmp(path, "/Contents/StorageClass") == 0)
+        p->reading.storage_class = class_of(text);
     else if (strcmp(path, "/Contents") == 0 || strcmp(path, "/CommonPrefixes") == 0)
         add_entry(p, strcmp(path, "/CommonPrefixes") == 0);
     else if (strcmp(path, "/IsTruncated") == 0)

@@ -311,7 +311,8 @@ static int visit_entry(struct directory_store *d, struct walk *w, struct strbuf 
     if (err != 0)
         return err == ERR_NOTFOUND ? 0 : fail(msg, err, "examine a file");
     if (!st.is_dir)
-        return w->each(w->data, &(struct store_entry){key->data, st.size, st.mtime, false});
+        return w->each(w->data,
+                       &(struct store_entry){.key = key->data, .bytes = st.size, .modified = st.mtime});
     strbuf_add_char(key, '/');
     if (w->depth == STORE_CHILDREN)
         return w->each(w->data, &(struct store_entry){.key = key->data, .is_directory = true});

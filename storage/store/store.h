@@ -33,6 +33,7 @@ struct object_store;
 // What a bucket has said beside the outcome of a call. The caller zeroes it, and a directory leaves it so.
 struct store_reply {
     time_ms locked_until; // a get: the end of the object's lock; 0 if it has none, or the store does not tell
+    bool is_archived;     // a get was refused, since the object must first be fetched from an archive
     bool is_locked;       // a delete was refused because of a lock, and not for a lack of rights
     bool keeps_version;   // a delete has only hidden the object, since the bucket is versioned
 };
@@ -61,10 +62,19 @@ int store_get(struct object_store *s, const char *key, size_t bytes_max, struct 
 // A missing object is not an error.
 int store_delete(struct object_store *s, const char *key, const struct store_call *call, struct errmsg *msg);
 
+// What the storage class in a listing says about reading an object.
+enum store_class {
+    STORE_CLASS_INSTANT, // it can be read at once. Also without a class
+    STORE_CLASS_ARCHIVE, // it cannot, or only while a temporary copy lasts
+    STORE_CLASS_TIERING, // S3's Intelligent-Tiering, which may archive it after 90 days and still lists it so
+    STORE_CLASS_UNKNOWN, // a vendor's own, whose name tells nothing: Google's ARCHIVE is read at once
+};
+
 struct store_entry {
     const char *key;  // the whole key; that of a directory ends with '/'. Valid during the callback
     uint64_t bytes;   // of an object
     time_ms modified; // of an object, by the store's clock
+    enum store_class storage_class;
     bool is_directory;
 };
 

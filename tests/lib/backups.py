@@ -8,6 +8,8 @@ from pathlib import Path
 from typing import Any
 
 import kraft
+import nemeses
+import pytest
 import sites
 
 
@@ -55,6 +57,21 @@ class Backup:
 
     def files(self) -> dict[Path, bytes]:
         return {path: path.read_bytes() for path in Path(self.location).rglob('*') if path.is_file()}
+
+
+class Clock:
+    """The wall clock of a node that has yet to start."""
+
+    def __init__(self, node: kraft.Node, folder: Any) -> None:
+        self.file = Path(folder, 'clock')
+        self.set(0)
+        node.env = {'LD_PRELOAD': nemeses.faketime() or pytest.skip('libfaketime is not installed'), 'FAKETIME_TIMESTAMP_FILE': str(self.file),
+                    'FAKETIME_NO_CACHE': '1', 'FAKETIME_DONT_FAKE_MONOTONIC': '1',
+                    'ASAN_OPTIONS': os.environ.get('ASAN_OPTIONS', '') + ':verify_asan_link_order=0'}
+
+    def set(self, hours_ahead: float) -> None:
+        self.file.with_suffix('.new').write_text(f'{round(hours_ahead * 3600):+d}\n')
+        self.file.with_suffix('.new').replace(self.file)
 
 
 def in_bucket(server: Any, folder: Path) -> tuple[Any, ...]:

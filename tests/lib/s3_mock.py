@@ -122,6 +122,7 @@ class S3Mock(LoopbackServer):
         self.bucket, self.region = bucket, s3_signature.REGION
         self.credentials = {s3_signature.ACCESS_KEY: (s3_signature.SECRET_KEY, None)}  # secret and session token
         self.objects, self.modified = {}, {}
+        self.classes = {}  # the storage class that a listing gives a key
         self.requests = []  # (method, URL, headers)
         self.delay = 0.0  # seconds before each response
         self.page_size = 1000
@@ -258,7 +259,8 @@ class S3Mock(LoopbackServer):
         for name in page:
             if name in sizes:
                 modified = time.strftime('%Y-%m-%dT%H:%M:%S.000Z', time.gmtime(self.modified.get(name, 0)))
-                body += f'<Contents>{elements(Key=show(name), LastModified=modified, Size=sizes[name])}</Contents>'
+                named = {'StorageClass': self.classes[name]} if name in self.classes else {}
+                body += f'<Contents>{elements(Key=show(name), LastModified=modified, Size=sizes[name], **named)}</Contents>'
             else:
                 body += f'<CommonPrefixes>{elements(Prefix=show(name))}</CommonPrefixes>'
         return 200, f'<ListBucketResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/">{body}</ListBucketResult>'.encode(), {}

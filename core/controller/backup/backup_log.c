@@ -155,7 +155,7 @@ static struct stopped_schedule describe_stop(const struct location *l, struct rh
 struct backup_state backup_state_of(const struct image *image, time_ms now, struct arena *arena)
 {
     struct backup_state state = {0};
-    if (!release_cluster_can(image, CAPABILITY_DEFAULT_COPIES, NULL))
+    if (!cluster_is_upgraded(image))
         return state;
     struct locations all = read_locations(image, now, arena);
     state.stopped = arena_alloc(arena, (all.count + 1) * sizeof *state.stopped);

@@ -24,7 +24,10 @@ static bool is_location(struct slice text)
 void controller_report_backup(struct controller *c, const struct kp_report_backup_request *in,
                               struct kp_report_backup_response *out, struct record_list *records)
 {
-    struct refusal no = controller__require(c, CAPABILITY_DEFAULT_COPIES, KE_UNSUPPORTED_VERSION);
+    struct refusal no = cluster_is_upgraded(c->image)
+                            ? NO_REFUSAL
+                            : controller__refuse(c, KE_UNSUPPORTED_VERSION,
+                                                 "Backups are recorded once every node is upgraded.");
     if (!is_location(in->location) || in->took_ms < 0 || in->took_ms >= c->wall)
         no = controller__refuse(c, KE_INVALID_REQUEST,
                                 "A report needs a duration, and a location of up to %d bytes of plain text.",

@@ -228,3 +228,67 @@ def test_a_partial_manifest_that_has_outlasted_its_list_stops_no_expiry(backup, 
     s3.objects[unused], s3.modified[unused] = b'of a killed run', time.time() - 30 * HOUR
     assert backup.run('expire', '--keep-last', '1')['files'] == 1
     assert [row['intact'] for row in backup.run('verify')] == [True, True]
+
+
+# ---- archives
+
+def archive(s3, archived, storage_class, is_readable=False):
+    def refuse(handler):
+        if key_of(handler) in archived and not is_readable:
+            raise s3_mock.Refusal(403, 'InvalidObjectState')
+    s3.intercept(refuse, method='GET')
+    s3.classes |= dict.fromkeys(archived if storage_class else (), storage_class)
+
+
+def back_up_thrice(backup, s3, site, topic, days):
+    """Returns the keys of the three files, the oldest first."""
+    filled(site, topic)
+    for _ in range(3):
+        site.write(topic, b'v')
+        backup.create(topic)
+        let_pass(s3, 24 * days)
+    return sorted(keys(s3, '.log'))
+
+
+@pytest.mark.parametrize(('storage_class', 'which', 'is_readable'), [
+    ('GLACIER', 1, False), ('DEEP_ARCHIVE', 2, False), ('GLACIER', 1, True), ('INTELLIGENT_TIERING', 1, False), ('ColdArchive', 1, False),
+    ('STANDARD', 0, False), (None, 0, False)])
+def test_a_topic_with_an_archived_file_is_copied_again(backup, s3, site, storage_class, which, is_readable):
+    """One that can be read has a temporary copy."""
+    topic = f'archived-{storage_class}-{is_readable}'
+    archive(s3, {back_up_thrice(backup, s3, site, topic, 50)[which]}, storage_class, is_readable)
+    backup.create(topic, series=2, new_records=3)
+    assert 'has archived files' in backup.said
+    backup.run('verify', '--at', 'newest')
+    backup.create(topic, series=2, new_records=0)
+    assert 'archived' not in backup.said
+
+
+@pytest.mark.parametrize(('storage_class', 'reads'), [('GLACIER_IR', 1), ('INTELLIGENT_TIERING', 1), ('ARCHIVE', 3)])
+def test_files_that_can_be_read_stay_in_use(backup, s3, site, storage_class, reads):
+    topic = f'cold-{storage_class}'
+    archive(s3, back_up_thrice(backup, s3, site, topic, 10), storage_class, is_readable=True)
+    s3.requests.clear()
+    backup.create(topic, series=1, new_records=0)
+    assert 'archived' not in backup.said and sum('.log' in url for _, url, _ in s3.requests) == reads
+
+
+@pytest.mark.parametrize('part', ['_lists/', '_snapshots/', '/'])
+def test_an_archived_manifest_does_not_stop_the_backups(backup, s3, site, part):
+    topic = f'listed-{len(part)}'
+    site.create_topic(topic, [[1]] * 33)
+    for partition in range(33):
+        site.produce(topic, sites.keyed(b'k', b'v'), partition=partition)
+    backup.create(topic)
+    archive(s3, keys(s3, part), 'GLACIER')
+    backup.create(topic, new_records=33)
+    assert 'is archived' in backup.said
+    backup.run('verify', '--at', 'newest')
+    backup.create(topic, new_records=0)
+
+
+def test_a_bucket_that_archives_at_once_fails_the_run(backup, s3, site):
+    filled(site, 'frozen', b'v')
+    s3.fail(403, 'InvalidObjectState', method='GET', pattern=r'\.log')
+    backup.run('create', 'frozen', status=1)
+    assert 'archives new files at once' in backup.said and backup.run('list')[0]['state'] == 'incomplete'

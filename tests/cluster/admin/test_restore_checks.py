@@ -338,6 +338,7 @@ def test_small_files_are_read_at_once_across_partitions_and_topics(cluster, s3, 
         backup.run('create')
     wanted = {topic: sorted(site.values(topic)) for topic in topics}
     site.admin('topics', 'delete', *topics)
+    s3.requests.clear()
     held = s3.hold(method='GET', pattern=r'\.log')
     with backup.start('restore', *options) as restore:
         try:

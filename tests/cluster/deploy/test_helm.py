@@ -253,6 +253,7 @@ def test_the_backup_job_takes_and_expires_snapshots(cluster, tmp_path):
         assert encryption_keys({'KRAFT_STORE_SSE_KMS_KEY_ID': 'shared'}) == {'shared'}
         assert encryption_keys({'KRAFT_STORE_SSE_KMS_KEY_ID': 'of-the-tier'}, ' kraft.store.sse.kms.key.id = own') == {'own'}
         assert [key.partition('.')[0] for key in store.keys()] == ['prod/_snapshots/00000002', 'prod/_snapshots/00000003']
+    assert 'old, in s3://tier/prod' in kraft.admin(node.address, 'health').stdout
 
 
 def test_a_chart_without_its_script_is_refused(tmp_path):

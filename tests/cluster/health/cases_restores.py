@@ -4,6 +4,7 @@ import json
 import re
 from pathlib import Path
 
+import backups
 import kraft
 import monitoring
 import sites
@@ -35,6 +36,22 @@ def restore_that_has_met_a_damaged_file(cluster, operator):
     operator.follows()
     file.write_bytes(intact)
     site.admin('backup', 'restore', location, 'orders', '--as', 'again')
+
+
+@case('backups_stopped')
+def daily_backups_that_were_ended_on_purpose(cluster, operator):
+    node = cluster.add(1, extra=dict(sites.SINGLE))
+    clock = backups.Clock(node, cluster.root)
+    node.format(cluster.cluster_id, '--standalone')
+    site = sites.Site([node.start()])
+    backups.filled(site, 'orders', b'v')
+    for day in range(4):
+        clock.set(24 * day)
+        site.admin('backup', 'create', Path(cluster.root, 'backup'))
+    clock.set(24 * 10)
+    assert operator.sees(node).endswith('/backup (whole every 1 d, the last 7.0 d ago)')
+    assert 'backup have stopped' in operator.follows()
+    operator.accepts('have stopped')
 
 
 @case('restore_set_aside')

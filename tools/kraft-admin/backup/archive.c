@@ -85,7 +85,8 @@ int archive_list_topics(struct archive *ar, json_t *names)
     return backup_status(ar->a, err);
 }
 
-static int read_old_manifests(struct archive *ar, const char *topic, struct series **list)
+static int read_old_manifests(struct archive *ar, const char *topic, enum archive_depth depth,
+                              struct series **list)
 {
     json_t *folders = json_object();
     int err = location_list(ar->store, series_folder(topic).text, STORE_CHILDREN, folders, &ar->a->err);
@@ -96,7 +97,7 @@ static int read_old_manifests(struct archive *ar, const char *topic, struct seri
             err = series_read(ar->store, key.text, &s, &ar->a->err);
         if (s)
             add_series(ar, list, s);
-        err = err == ERR_NOTFOUND ? 0 : err;
+        err = err == ERR_NOTFOUND || (err == LOCATION_ARCHIVED && depth == ARCHIVE_NEWEST) ? 0 : err;
     }
     json_decref(folders);
     return err;
@@ -111,6 +112,12 @@ int archive_read(struct archive *ar, const json_t *names, enum archive_depth dep
     for (size_t k = 0; err == 0 && wants_more && k < ar->snapshots.count; k++) {
         struct snapshot snapshot;
         err = open_snapshot(ar, k, &snapshot);
+        if (err == LOCATION_ARCHIVED && depth == ARCHIVE_NEWEST) { // a run does without it, and those before
+            (void)admin_refused(ar->a, "warning: the topics of snapshot %s are copied again: %s",
+                                snapshot_label(&snapshot.name).text, ar->a->err.text);
+            snapshot_close(&snapshot);
+            return ADMIN_OK;
+        }
         wants_more = depth == ARCHIVE_ALL;
         for (size_t i = 0; err == 0 && i < count; i++) {
             struct series *s = NULL;
@@ -124,7 +131,7 @@ int archive_read(struct archive *ar, const json_t *names, enum archive_depth dep
     }
     for (size_t i = 0; err == 0 && i < count; i++)
         if ((depth == ARCHIVE_ALL || !lists[i]) && json_object_get(ar->folders, names_at(names, i)))
-            err = read_old_manifests(ar, names_at(names, i), &lists[i]);
+            err = read_old_manifests(ar, names_at(names, i), depth, &lists[i]);
     for (size_t i = 0; depth == ARCHIVE_ALL && i < count; i++)
         for (struct series *s = lists[i]; s; s = s->older)
             series_count_listed(s);

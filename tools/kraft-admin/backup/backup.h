@@ -138,6 +138,11 @@ void access_read(struct admin *a, const json_t *topics, json_t *access, json_t *
                  const struct topic_survey *survey);
 int access_restore(struct admin *a, const json_t *access);
 
+// ---- feature_levels.c
+
+int feature_levels_read(struct admin *a, json_t *levels); // sets each that is in force, by its name
+int feature_levels_restore(struct admin *a, const struct snapshot *s); // a dry run only names the changes
+
 // ---- the commands
 int backup_create(struct admin *a);
 int backup_restore(struct admin *a);

@@ -114,13 +114,14 @@ int backup_open_location(struct admin *a, struct object_store **out)
 enum fit { FITS_NOT, FITS_PARTLY, FITS };
 
 // One that is unreadable or incomplete is not passed over for that: its restore fails, and says why.
+// But one that a bucket has archived must not displace a newer one, as it would for ever after.
 // One that fits stays open in `kept`, which may be NULL.
 static enum fit fit_of(struct admin *a, struct object_store *store, const struct snapshot_name *name,
-                       const json_t *topics, struct snapshot *kept)
+                       bool is_newest, const json_t *topics, struct snapshot *kept)
 {
     struct snapshot s;
-    enum fit fit = FITS;
     int err = snapshot_open(&s, store, name, &a->err);
+    enum fit fit = err == LOCATION_ARCHIVED && !is_newest ? FITS_NOT : FITS;
     for (size_t i = 0; err == 0 && i < json_array_size(topics); i++)
         if (!json_object_get(s.topics, json_string_value(json_array_get(topics, i))))
             fit = FITS_NOT;
@@ -143,7 +144,7 @@ static const struct snapshot_name *choose_snapshot(struct admin *a, struct objec
     const struct snapshot_name *chosen = names;
     enum fit best = FITS_NOT;
     for (size_t i = 0; i < count && best != FITS; i++) {
-        enum fit fit = fit_of(a, store, &names[i], topics, kept);
+        enum fit fit = fit_of(a, store, &names[i], i == 0, topics, kept);
         chosen = fit > best ? &names[i] : chosen;
         best = fit > best ? fit : best;
     }

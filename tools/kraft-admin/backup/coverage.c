@@ -71,7 +71,7 @@ static int read_coverage(const struct backup *b, const json_t *selection, struct
             has_succeeded = snapshot_is_complete(&s);
             err = has_succeeded ? read_groups(b, &s, c->groups) : 0;
         }
-        err = location_is_damage(err) ? 0 : err;
+        err = location_is_damage(err) || err == LOCATION_ARCHIVED ? 0 : err;
         snapshot_close(&s);
     }
     return err;

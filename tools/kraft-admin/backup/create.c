@@ -263,9 +263,9 @@ static json_t *head_of(const struct backup *b, json_t *selection)
     json_t *failed = backup_add_keys(json_array(), b->failed);
     for (size_t i = 0; i < json_array_size(b->lost); i++)
         json_array_append_new(failed, json_sprintf("%s " NOT_BACKED_UP, names_at(b->lost, i)));
-    return json_pack("{s:o, s:o, s:o, s:o}", "cluster_id", admin_text(slice_str(b->a->client->cluster_id)),
-                     "selection", selection, "left_out", backup_add_keys(json_array(), b->left_out), "failed",
-                     failed);
+    return json_pack("{s:o, s:O, s:o, s:o, s:o}", "cluster_id",
+                     admin_text(slice_str(b->a->client->cluster_id)), "features", b->features, "selection",
+                     selection, "left_out", backup_add_keys(json_array(), b->left_out), "failed", failed);
 }
 
 static int add_topic(struct snapshot *snapshot, const struct topic_backup *t, json_t *rows)
@@ -328,6 +328,7 @@ static int store_snapshot(struct backup *b, json_t *rows)
     struct snapshot snapshot;
     json_t *selection = selection_of(b);
     coverage_check(b, selection);
+    archived_check_upload(b);
     snapshot_begin(&snapshot, b->store,
                    &(struct snapshot_name){.number = b->number, .taken = b->moment.taken, .run = b->note.run},
                    head_of(b, selection));
@@ -386,13 +387,16 @@ static int run(struct backup *b, const json_t *names)
     if (status == ADMIN_OK && (status = archive_open(&b->archive, a, b->store)) == ADMIN_OK) {
         b->number = earlier->count > 0 ? earlier->names[0].number + 1 : 1;
         b->expires = (int64_t)earlier->count < b->number - 1;
-        status = copy_cluster(b, names);
+        status = feature_levels_read(a, b->features);
+        status = status != ADMIN_OK ? status : copy_cluster(b, names);
     }
     for (unsigned i = 0; i < TRANSFERS; i++)
         transfer_fini(&b->transfers[i]);
     status = status != ADMIN_OK ? status : store_snapshot(b, rows);
     run_note_remove(&b->note);
     status = status != ADMIN_OK ? status : report(b, rows);
+    if (status == ADMIN_OK && json_array_size(rows) > 0)
+        backup_report(b, !names && json_object_size(b->left_out) == 0);
     json_decref(rows);
     return status;
 }
@@ -431,6 +435,7 @@ static void backup_fini(struct backup *b)
     store_close(b->store);
     json_decref(b->defaults);
     json_decref(b->access);
+    json_decref(b->features);
     json_decref(b->survey.existing);
     json_decref(b->survey.copies);
     json_decref(b->left_out);
@@ -443,6 +448,7 @@ int backup_create(struct admin *a)
 {
     struct backup b = {.a = a,
                        .access = json_object(),
+                       .features = json_object(),
                        .survey = {json_object(), json_object()},
                        .left_out = json_object(),
                        .failed = json_object(),

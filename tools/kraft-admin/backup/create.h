@@ -15,6 +15,7 @@ struct mirror_response;
 // It starts zeroed.
 struct moment {
     time_ms taken;
+    int64_t began_ms;          // by kclient_now_ms
     int held_ms;               // for how long commits have waited
     struct live_topic *topics; // by name
     size_t topics_count;
@@ -40,10 +41,11 @@ struct backup {
     struct topic_backup *topics; // by name
     size_t topics_count;
     struct transfer transfers[TRANSFERS];
-    unsigned filling; // the transfer that takes batches
-    json_t *defaults; // of the last topic; the next one shares them if they are equal
-    json_t *unsaved;  // the keys of the present topic's files that no manifest lists yet
-    json_t *access;
+    unsigned filling;                // the transfer that takes batches
+    json_t *defaults;                // of the last topic; the next one shares them if they are equal
+    json_t *unsaved;                 // the keys of the present topic's files that no manifest lists yet
+    struct location_key last_upload; // the key of a file; empty if it has put none
+    json_t *access, *features;
     struct topic_survey survey;
     size_t prefetched_bytes;
     json_t *left_out, *failed; // see backup_note
@@ -116,6 +118,23 @@ void prefetch_drop(struct topic_backup *t);
 
 // Adds to b->failed what the snapshot has lost against earlier ones, and what a mirror may have torn.
 void coverage_check(const struct backup *b, const json_t *selection);
+
+// ---- archived.c
+
+// The objects in a topic's folder, by key.
+struct topic_listing {
+    json_t *sizes, *times;
+    json_t *classes; // enum store_class, unless that is zero
+};
+
+// Returns 0, or LOCATION_ARCHIVED or an error of the store with a->err.
+int archived_check_series(const struct backup *b, const struct series *s,
+                          const struct topic_listing *listing);
+void archived_check_upload(const struct backup *b); // adds to b->failed
+
+// ---- report.c
+
+void backup_report(const struct backup *b, bool is_whole);
 
 // ---- lapsed_lock.c
 

@@ -55,6 +55,7 @@ int backup_put_file(struct topic_backup *t, partition_id index, struct series_fi
     series_add_file(&t->series->partitions[index], file);
     struct location_key key = series_file_key(t->series, index, &file);
     json_array_append_new(b->unsaved, json_string(key.text));
+    b->last_upload = key;
     transfer->len = file.bytes;
     if (is_partial_due(t))
         transfer->partial_key = encode_partial(t, &transfer->partial);
@@ -107,8 +108,9 @@ static void note_starts(const struct topic_backup *t)
 
 // Takes the last partial manifest since the topic's last snapshot whose files have all arrived. *out: NULL if
 // none.
-static int find_partial(struct topic_backup *t, json_t *sizes, struct series **out)
+static int find_partial(struct topic_backup *t, const struct topic_listing *listing, struct series **out)
 {
+    json_t *sizes = listing->sizes;
     json_t *found = json_array();
     for (void *it = json_object_iter(sizes); it; it = json_object_iter_next(sizes, it)) {
         const char *key = json_object_iter_key(it);
@@ -125,26 +127,37 @@ static int find_partial(struct topic_backup *t, json_t *sizes, struct series **o
     for (size_t i = json_array_size(found); err == 0 && !*out && i-- > 0;) {
         struct series *s;
         err = series_read(t->b->store, field_text(json_array_get(found, i), "key"), &s, &t->b->a->err);
-        if (s && !s->damage && is_of_topic(s, t->live) && series_find_files(s, sizes, NULL) == 0)
+        if (s && !s->damage && is_of_topic(s, t->live) && series_find_files(s, sizes, NULL) == 0 &&
+            (err = archived_check_series(t->b, s, listing)) == 0)
             *out = s;
         else
             series_free(s);
-        err = err == ERR_NOTFOUND ? 0 : err;
+        err = err == ERR_NOTFOUND || err == LOCATION_ARCHIVED ? 0 : err;
     }
     json_decref(found);
     return err;
 }
 
-struct listing {
-    json_t *sizes, *times; // by key
-};
-
 static int add_entry_cb(void *data, const struct store_entry *e)
 {
-    const struct listing *l = data;
+    const struct topic_listing *l = data;
     json_object_set_new(l->sizes, e->key, json_integer((json_int_t)e->bytes));
     json_object_set_new(l->times, e->key, json_integer(e->modified));
+    if (e->storage_class != STORE_CLASS_INSTANT)
+        json_object_set_new(l->classes, e->key, json_integer(e->storage_class));
     return 0;
+}
+
+// Also returns BACKUP_BROKEN.
+static int check_files(const struct topic_backup *t, const struct topic_listing *listing)
+{
+    struct admin *a = t->b->a;
+    int err = series_find_files(t->series, listing->sizes, &a->err);
+    err = err != 0 ? err : archived_check_series(t->b, t->series, listing);
+    if (err == 0)
+        return ADMIN_OK;
+    err_prefix(&a->err, "%s", t->name);
+    return location_is_damage(err) || err == LOCATION_ARCHIVED ? BACKUP_BROKEN : backup_status(a, err);
 }
 
 // Also returns BACKUP_BROKEN. A partial manifest is not trimmed, since no snapshot lists its files yet.
@@ -152,12 +165,12 @@ static int take_up(struct topic_backup *t)
 {
     struct admin *a = t->b->a;
     struct series *s = t->series, *partial = NULL;
-    json_t *sizes = json_object(), *times = json_object();
+    struct topic_listing listing = {json_object(), json_object(), json_object()};
     int status = ADMIN_OK;
     if (json_object_get(t->b->archive.folders, t->name) &&
-        (store_list(t->b->store, series_folder(t->name).text, STORE_ALL, add_entry_cb,
-                    &(struct listing){sizes, times}, NULL, &a->err) != 0 ||
-         find_partial(t, sizes, &partial) != 0)) {
+        (store_list(t->b->store, series_folder(t->name).text, STORE_ALL, add_entry_cb, &listing, NULL,
+                    &a->err) != 0 ||
+         find_partial(t, &listing, &partial) != 0)) {
         status = admin_refused(a, "%s: %s", t->name, a->err.text);
     } else if (partial) {
         partial->is_stored = s && s->number == partial->number;
@@ -173,15 +186,13 @@ static int take_up(struct topic_backup *t)
             if (t->b->expires)
                 series_shed(&s->partitions[i], t->compacted);
         }
-        if (series_find_files(s, sizes, &a->err) != 0) {
-            err_prefix(&a->err, "%s", t->name);
-            status = BACKUP_BROKEN;
-        }
+        status = check_files(t, &listing);
     }
     if (status == ADMIN_OK && t->series)
-        lapsed_lock_note_files(t, times);
-    json_decref(sizes);
-    json_decref(times);
+        lapsed_lock_note_files(t, listing.times);
+    json_decref(listing.sizes);
+    json_decref(listing.times);
+    json_decref(listing.classes);
     return status;
 }
 

@@ -21,6 +21,9 @@
 
 #define LOCATION_FORMAT 2 // format 1 is the same without file lists (file_list.h) and compressed manifests
 
+// The error of a read whose object the bucket has archived. It is no damage, since the object can come back.
+#define LOCATION_ARCHIVED ERR_OFFLINE
+
 struct location_key {
     char text[STORE_KEY_BYTES];
 };

@@ -273,7 +273,7 @@ static int attempt(struct admin *a, const json_t *names, struct moment *m, bool 
     moment_fini(m);
     *m = (struct moment){.positions = json_object(), .left_out = json_object(), .failed = json_object()};
     int err = fan_out_open(&t.brokers, a);
-    int64_t began_ms = kclient_now_ms();
+    m->began_ms = kclient_now_ms();
     err = err != 0 || !holds ? err : hold(&t);
     m->taken = group_wall_ms();
     err = err != 0 ? err : read_topics(&t);
@@ -281,7 +281,7 @@ static int attempt(struct admin *a, const json_t *names, struct moment *m, bool 
     err = err != 0 ? err : read_groups(&t);
     err = err != 0 ? err : read_offsets(&t, OFFSET_LATEST);
     err = release(&t, err);
-    int64_t held_ms = t.hold_id != 0 ? kclient_now_ms() - began_ms : 0;
+    int64_t held_ms = t.hold_id != 0 ? kclient_now_ms() - m->began_ms : 0;
     m->held_ms = held_ms < HOLD_MS_MAX ? (int)held_ms : HOLD_MS_MAX;
     if (err == 0)
         positions_take(&t.brokers, &t.groups, m->positions, m->left_out, m->failed);

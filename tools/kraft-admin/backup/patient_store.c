@@ -6,6 +6,7 @@
 #include "core/base/mem.h"
 #include "storage/store/store_impl.h"
 #include "tools/client/kclient.h"
+#include "tools/kraft-admin/backup/location.h"
 #include "tools/kraft-admin/text/units.h"
 
 #define PAUSE_MS_MIN 100
@@ -56,24 +57,34 @@ static int put(struct object_store *s, const char *key, const struct rope *body,
     return is_refused && store_get_range(s->inner, key, body->len - 1, 1, &last, call, NULL) == 0 ? 0 : t.err;
 }
 
+// Only the reply tells an archived object from other refusals.
+static struct store_call with_reply(const struct store_call *call, struct store_reply *own)
+{
+    struct store_call copy = *call;
+    copy.reply = call->reply ? call->reply : own;
+    return copy;
+}
+
 static int get_range(struct object_store *s, const char *key, uint64_t pos, size_t len, void *buf,
                      const struct store_call *call, struct errmsg *msg)
 {
     struct attempts t = {0};
+    struct store_call asking = with_reply(call, &(struct store_reply){0});
     while (is_due(s, &t, msg))
-        t.err = s->inner->ops->get_range(s->inner, key, pos, len, buf, call, msg);
-    return t.err;
+        t.err = s->inner->ops->get_range(s->inner, key, pos, len, buf, &asking, msg);
+    return t.err == ERR_STATE && asking.reply->is_archived ? LOCATION_ARCHIVED : t.err;
 }
 
 static int get(struct object_store *s, const char *key, size_t bytes_max, struct strbuf *out,
                const struct store_call *call, struct errmsg *msg)
 {
     struct attempts t = {0};
+    struct store_call asking = with_reply(call, &(struct store_reply){0});
     while (is_due(s, &t, msg)) {
         strbuf_clear(out);
-        t.err = s->inner->ops->get(s->inner, key, bytes_max, out, call, msg);
+        t.err = s->inner->ops->get(s->inner, key, bytes_max, out, &asking, msg);
     }
-    return t.err;
+    return t.err == ERR_STATE && asking.reply->is_archived ? LOCATION_ARCHIVED : t.err;
 }
 
 static int remove_object(struct object_store *s, const char *key, const struct store_call *call,

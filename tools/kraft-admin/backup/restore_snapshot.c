@@ -293,6 +293,8 @@ static int restore_read(struct plan *p)
     status = status != ADMIN_OK ? status : check(p);
     if (status != ADMIN_OK && !is_dry)
         (void)admin_refused(a, "nothing was restored");
+    if (status == ADMIN_OK && p->is_whole) // a level cannot be lowered again, and concerns all topics
+        status = feature_levels_restore(a, &p->snapshot);
     if (status == ADMIN_OK && !is_dry)
         status = carry_out(p);
     return status == ADMIN_OK && p->access_failure.text[0] ? admin_refused(a, "%s", p->access_failure.text)

@@ -216,7 +216,7 @@ int series_decode(struct file_list_reader *lists, const char *topic, int number,
     *out = NULL;
     if (err != 0)
         series_free(s);
-    if (failure != 0 && !location_is_damage(failure))
+    if (failure != 0 && !location_is_damage(failure) && failure != LOCATION_ARCHIVED)
         return err_set(why, failure, "%s", flaw.text);
     if (err != 0) {
         s = series_new(topic, number);

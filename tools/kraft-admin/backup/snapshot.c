@@ -259,8 +259,8 @@ static const char *state_of(const struct snapshot *s)
 
 json_t *snapshot_row(const struct snapshot *s)
 {
-    static const char *const shown[] = {"cluster_id", "records", "bytes", "selection",
-                                        "left_out",   "failed",  NULL};
+    static const char *const shown[] = {"cluster_id", "records", "bytes",    "selection",
+                                        "left_out",   "failed",  "features", NULL};
     json_t *row = json_pack("{s:s, s:s, s:I}", "snapshot", snapshot_label(&s->name).text, "state",
                             state_of(s), "topics", (json_int_t)json_object_size(s->topics));
     for (const char *const *key = shown; *key; key++)

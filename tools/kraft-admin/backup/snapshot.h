@@ -63,7 +63,8 @@ bool snapshot_is_complete(const struct snapshot *s); // its run has not failed i
 bool snapshot_is_limited(const struct snapshot *s);  // rights or Kafka's brokers have left something out
 json_t *snapshot_row(const struct snapshot *s);      // for the output of a command
 
-// Takes over `head`, which has "cluster_id", and the arrays of text "selection", "left_out" and "failed".
+// Takes over `head`, which has "cluster_id", "features", and the arrays of text "selection", "left_out" and
+// "failed".
 void snapshot_begin(struct snapshot *s, struct object_store *store, const struct snapshot_name *name,
                     json_t *head);
 int snapshot_add_topic(struct snapshot *s, struct series *series,

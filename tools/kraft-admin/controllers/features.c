@@ -43,6 +43,17 @@ struct admin_result features_level(struct admin *a, const char *name, int *level
     return result;
 }
 
+struct admin_result features_levels(struct admin *a, json_t *levels)
+{
+    struct kp_api_versions_response r = {0};
+    struct admin_result result = ask(a, &r);
+    for (int32_t i = 0; !result.failed && i < r.finalized_features_count; i++)
+        json_object_setn_new(levels, (const char *)r.finalized_features[i].name.data,
+                             r.finalized_features[i].name.len,
+                             json_integer(r.finalized_features[i].max_version_level));
+    return result;
+}
+
 static int apis(struct admin *a)
 {
     struct kp_api_versions_response r;

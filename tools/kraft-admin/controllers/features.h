@@ -7,5 +7,7 @@
 
 // The level in force; 0 if the feature is off.
 struct admin_result features_level(struct admin *a, const char *name, int *level);
+// Sets each level that is in force in the object `levels`.
+struct admin_result features_levels(struct admin *a, json_t *levels);
 
 #endif

@@ -532,9 +532,9 @@ static void coordinators_of_both_releases_notice_a_fork(void **state)
     for (partition_id index = 0; index < 2; index++) {
         struct image *before = image_ref(k->img);
         report_fork("t", index, 5);
-        struct image_delta *delta = image_diff(before, k->img);
-        assert_true(mirror_delta_changes_roles(delta));
-        image_delta_free(delta);
+        struct image_delta delta;
+        image_diff(before, k->img, &k->arena, &delta);
+        assert_true(mirror_delta_changes_roles(&delta));
         image_unref(before);
         struct slice old_row =
             private_section_get(k->img, mirrored_section(id_of("t"), index), SLICE_LIT("state"));
