@@ -52,6 +52,9 @@ void mirror_on_leader(struct mirror_position *at, leader_epoch epoch)
 {
     at->purge_known = at->purge_known && epoch == at->source_epoch;
     at->source_epoch = epoch;
+    if (at->lacked_epoch > 0) // this leader may have it
+        at->last_epoch = at->lacked_epoch;
+    at->lacked_epoch = 0;
     at->checked = false;
     at->fresh = at->fresh && !at->skips; // this leader may start lower
     at->skips = false;
@@ -96,6 +99,36 @@ static enum mirror_step check_last(struct mirror_position *at, struct slice *rec
     at->last_epoch = batch_leader_epoch(it.batch);
     *records = it.rest;
     return MIRROR_STEP_APPEND;
+}
+
+// The source's leader says that the copy's last epoch is not in its log, or ends too early there. A replica
+// learns the epochs from the batches that it copies, so it lacks those that compaction had emptied by then:
+//
+//     the copy          | epoch 0 | epoch 1 |
+//     a new replica     | epoch 0 |   (gap)   | epoch 2 |    epoch 0 "ends" behind the copy: nothing is lost
+//     after a loss      | epoch 0 | epoch 2         |        epoch 0 ends inside the copy
+//     after a loss      | epoch 0             | epoch 2 |    the same answer as the new replica's
+//
+// Only the second answer proves a divergence. After the other, the fetch is repeated without an epoch. The
+// third log then gives itself away by a batch of the older epoch where the new replica has its gap.
+static enum mirror_step on_diverging(struct mirror_position *at, const struct mirror_response *r,
+                                     struct errmsg *why)
+{
+    if (at->last_epoch <= 0 || r->diverging_end < at->log_end)
+        return stop(why, DIVERGED ", or is shorter, at or before", at->log_end - 1);
+    at->lacked_epoch = at->last_epoch;
+    at->last_epoch = -1;
+    at->checked = false;
+    return MIRROR_STEP_FETCH;
+}
+
+// An empty batch may be made up, with the epoch that the leader takes the gap to have.
+static bool has_older_epoch(struct slice records, leader_epoch epoch)
+{
+    for (struct batch_iter it = batch_iter_of(records); batch_iter_next(&it);)
+        if (batch_count(it.batch) > 0)
+            return batch_leader_epoch(it.batch) < epoch;
+    return false;
 }
 
 // ---- new batches
@@ -187,6 +220,8 @@ static enum mirror_step on_records(struct mirror_position *at, const struct mirr
         at->fresh = true;
         at->from = at->log_end;
     }
+    if (at->lacked_epoch > 0 && has_older_epoch(r->records, at->lacked_epoch))
+        return stop(why, DIVERGED " at or before", at->log_end - 1);
     bool compacted;
     enum mirror_step step = check_last(at, &move->records, why);
     if (step == MIRROR_STEP_APPEND)
@@ -222,7 +257,7 @@ struct mirror_move mirror_on_fetch(struct mirror_position *at, const struct mirr
     else if (r->error != KE_NONE)
         move.step = retry(why, kafka_error_name(r->error));
     else if (r->diverging)
-        move.step = stop(why, DIVERGED ", or is shorter, at or before", at->log_end - 1);
+        move.step = on_diverging(at, r, why);
     else if (r->high_watermark < 0 || r->high_watermark > OFFSET_MAX)
         move.step = retry(why, "the source's high watermark is not valid");
     else
@@ -248,6 +283,7 @@ void mirror_appended(struct mirror_position *at, const struct mirror_move *move,
     if (last) {
         mirror_position_set_last(at, last, now);
         at->last_epoch = batch_leader_epoch(last);
+        at->lacked_epoch = 0;
         at->log_end = batch_next_offset(last);
         at->empty = at->unwritten = false;
     }
@@ -279,6 +315,7 @@ static enum mirror_step on_start(struct mirror_position *at, log_offset start, s
         if (at->keeps)
             return stop(why, "has deleted records that were not copied, from", at->log_end);
         at->fresh = at->skips = true;
+        at->lacked_epoch = 0;
         at->last_epoch = -1;
     }
     at->from = start;
@@ -298,6 +335,7 @@ enum mirror_step mirror_on_offset(struct mirror_position *at, enum mirror_step a
     if (offset >= at->log_end) {
         at->from = at->log_end;
         at->last_epoch = -1; // the source may not know it
+        at->lacked_epoch = 0;
         at->shorter_since = 0;
         return retry(why, "the fetch offset was out of range, but no longer is");
     }

@@ -25,6 +25,7 @@ struct mirror_position {
     bool has_last;
     uint8_t last[BATCH_HEADER_BYTES]; // of the copy's last batch
     leader_epoch last_epoch;          // that the source gave that batch; -1 unknown
+    leader_epoch lacked_epoch;        // the same, while the source's leader has no such epoch; else 0
     leader_epoch copied; // the highest that it is known to have given any batch of the copy; -1 none
     log_offset doubted;  // base offset of a batch behind a gap that was not taken; 0 none
 
@@ -45,7 +46,8 @@ struct mirror_position {
 // One partition of a Fetch response. Nothing in it is trusted.
 struct mirror_response {
     int16_t error;
-    bool diverging; // from last_epoch
+    bool diverging;           // from last_epoch
+    log_offset diverging_end; // of the newest epoch that the source has up to that one
     log_offset high_watermark, log_start;
     struct slice records;
     log_offset purged_below; // storage/log/log_purge.h; -1 unless the source is Kraft and tells

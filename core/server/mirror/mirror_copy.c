@@ -337,6 +337,7 @@ void copy__open(struct copy *c)
     enter(c, COPY_OPENING, false);
     c->opened = false;
     c->at.last_epoch = -1;
+    c->at.lacked_epoch = 0;
     c->at.skips = false;
     c->at.keeps = c->source && c->source->keep;
     c->unconfirmed = 0;

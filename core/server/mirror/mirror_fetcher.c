@@ -167,6 +167,7 @@ static void read_partition(struct source_fetcher *f,
         return;
     struct mirror_response r = {.error = p->error_code,
                                 .diverging = p->diverging_epoch.epoch >= 0,
+                                .diverging_end = p->diverging_epoch.end_offset,
                                 .high_watermark = p->high_watermark,
                                 .log_start = p->log_start_offset,
                                 .records = p->records.bytes,

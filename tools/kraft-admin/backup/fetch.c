@@ -193,6 +193,7 @@ struct mirror_response backup_response_of(const struct kp_fetch_response_partiti
     struct kp_purged purged = kp_tag_get_purged(&in->unknown_tags);
     struct mirror_response r = {.error = in->error_code,
                                 .diverging = in->diverging_epoch.epoch >= 0,
+                                .diverging_end = in->diverging_epoch.end_offset,
                                 .high_watermark = in->high_watermark,
                                 .log_start = in->log_start_offset,
                                 .records = in->records.bytes,
