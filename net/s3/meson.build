@@ -8,6 +8,7 @@ store_lib = static_library('store', files(
     'credentials_file.c',
     'credentials_lookup.c',
     's3_request.c',
+    's3_sessions.c',
     's3_store.c',
     'sigv4.c',
     'xml.c',

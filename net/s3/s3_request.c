@@ -144,26 +144,12 @@ static struct outcome explain_transfer(const struct s3_store *s3, int err, struc
     }
 }
 
-static int acquire_session(struct s3_store *s3, struct http_session **out, struct errmsg *msg)
+// A store that is at its limit answers as an overloaded one does, drops the connection, or lets it wait.
+static enum s3_session_end session_end_of(int err, const struct http_response *response)
 {
-    mutex_lock(&s3->sessions_lock);
-    *out = s3->idle_count > 0 ? s3->idle[--s3->idle_count] : NULL;
-    mutex_unlock(&s3->sessions_lock);
-    if (*out)
-        return 0;
-    int err = xml_load(msg); // without it, a missing object could not be told from other errors
-    return err != 0 ? err : http_session_open(out, msg);
-}
-
-static void release_session(struct s3_store *s3, struct http_session *session)
-{
-    mutex_lock(&s3->sessions_lock);
-    bool kept = s3->idle_count < S3_IDLE_SESSIONS_MAX;
-    if (kept)
-        s3->idle[s3->idle_count++] = session;
-    mutex_unlock(&s3->sessions_lock);
-    if (!kept)
-        http_session_close(session);
+    bool is_turned_away = err != 0 ? err == ERR_REFUSED || err == ERR_RESET || err == ERR_TIMEOUT
+                                   : outcome_of_status(response->status).err == ERR_AGAIN;
+    return is_turned_away ? S3_SESSION_TURNED_AWAY : S3_SESSION_SERVED;
 }
 
 static bool is_canceled(const void *data)
@@ -245,7 +231,7 @@ static int exchange(const struct s3_request *r, const struct credentials *creden
 {
     struct s3_store *s3 = r->s3;
     struct http_session *session;
-    int err = acquire_session(s3, &session, msg);
+    int err = s3_sessions_acquire(&s3->sessions, (struct http_cancel){is_canceled, r}, &session, msg);
     if (err != 0)
         return err;
     struct http_request request = {.body = r->body,
@@ -262,7 +248,7 @@ static int exchange(const struct s3_request *r, const struct credentials *creden
               ? http_session_exchange(session, &request, response, msg)
               : err_set(msg, ERR_UNSUPPORTED, "OpenSSL offers no SHA-256");
     arena_fini(&arena);
-    release_session(s3, session);
+    s3_sessions_release(&s3->sessions, session, session_end_of(err, response));
     return err;
 }
 

@@ -5,8 +5,7 @@
 
 #include "net/s3/credentials.h"
 #include "storage/store/store_impl.h"
-
-#define S3_IDLE_SESSIONS_MAX 512 // each keeps a connection open; a restore uses as many at once
+#include "net/s3/s3_sessions.h"
 
 struct s3_store {
     struct object_store store;
@@ -22,9 +21,7 @@ struct s3_store {
     struct http_authorities *authorities; // NULL unless they are shared
     atomic_bool encrypts;                 // the last put was encrypted as configured
     _Atomic int64_t clock_offset; // seconds by which the store's clock is ahead, once a refusal has shown it
-    struct mutex sessions_lock;   // guards the next two
-    struct http_session *idle[S3_IDLE_SESSIONS_MAX];
-    unsigned idle_count;
+    struct s3_sessions sessions;
 };
 
 struct s3_request {

@@ -315,9 +315,7 @@ static int list(struct object_store *s, const char *directory, enum store_depth 
 static void close_store(struct object_store *s)
 {
     struct s3_store *s3 = from_store(s);
-    for (unsigned i = 0; i < s3->idle_count; i++)
-        http_session_close(s3->idle[i]);
-    mutex_fini(&s3->sessions_lock);
+    s3_sessions_fini(&s3->sessions);
     credentials_cache_free(s3->credentials);
     http_authorities_free(s3->authorities);
     arena_fini(&s3->arena);
@@ -363,7 +361,7 @@ struct object_store *s3_store_open(const struct store_config *config, struct are
     s3->description = arena_printf(&s3->arena, "%s, region %s, credentials from %s", s3->origin, c->region,
                                    credentials_source(s3->credentials));
     s3->ignored = aws_settings_name_ignored(c, s3->credentials, &s3->arena);
-    mutex_init(&s3->sessions_lock, LOCK_S3_SESSIONS);
+    s3_sessions_init(&s3->sessions);
     object_store_init(
         &s3->store, &s3_ops,
         arena_printf(&s3->arena, "s3://%s%s%s", c->bucket, c->prefix ? "/" : "", c->prefix ? c->prefix : ""));
