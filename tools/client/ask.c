@@ -286,7 +286,7 @@ static void take_outcome(struct asking *s, const struct kclient_node_call *call)
 
 static void run_round(struct asking *s)
 {
-    struct kclient_calls calls = {.arena = &s->arena, .limits = s->limits};
+    struct kclient_calls calls = {.arena = &s->arena, .limits = s->limits, .overlaps = s->question->overlaps};
     look_up(s);
     sort_items(s);
     for (size_t at = 0; at < s->count;)

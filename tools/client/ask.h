@@ -43,6 +43,7 @@ struct kclient_question {
     void (*take)(const struct kclient_part *part, const void *response); // calls kclient_answered
     const void *context;
     int extra_wait_ms;                    // how long a node may hold a request
+    bool overlaps;                        // as in struct kclient_calls
     const struct kclient_question *older; // if set, takes over once a node lacks `version`
 };
 

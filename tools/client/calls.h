@@ -22,6 +22,7 @@ struct kclient_node_call {
 struct kclient_calls {
     struct arena *arena;
     struct kclient_limits limits;
+    bool overlaps; // many calls to one broker may go over further connections, and so in any order
     struct kclient_node_call *first, *last;
 };
 

@@ -200,7 +200,8 @@ static int call_each(struct group_client *g, int api_key, int version, struct gr
                                               .build = build_pending,
                                               .take = take_pending,
                                               .context = &question,
-                                              .extra_wait_ms = g->extra_wait_ms};
+                                              .extra_wait_ms = g->extra_wait_ms,
+                                              .overlaps = true};
     struct arena arena = {0};
     struct kclient_item *items = arena_alloc(&arena, (count + 1) * sizeof *items);
     int rc = 0;
