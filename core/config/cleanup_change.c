@@ -157,7 +157,7 @@ void cleanup_change_add(struct cleanup_change *change, const struct config_edits
 {
     const struct policy before = resolve(&(struct settings){settings, settings_count, NULL});
     const struct policy after = resolve(&(struct settings){settings, settings_count, edits});
-    bool resumes = (before.paused && !after.paused) || edits->lifts_hold;
+    bool resumes = (before.paused || edits->lifts_hold) && !after.paused;
     add_limit(&change->age, before.age_ms, after.age_ms, resumes);
     add_limit(&change->size, before.size_bytes, after.size_bytes, resumes);
     add_min_isr(&change->min_isr, before.topic.min_insync_replicas, after.topic.min_insync_replicas);

@@ -17,6 +17,8 @@
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "core/protocol/gen/incremental_alter_configs_response.h"
 #include "core/protocol/kraft_tags.h"
+#include "core/metadata/cleanup_hold.h"
+#include "core/config/check.h"
 
 enum operation { OP_SET = 0, OP_DELETE = 1, OP_APPEND = 2, OP_SUBTRACT = 3 };
 
@@ -381,6 +383,16 @@ static struct refusal too_many(struct controller *c)
                               CONTROLLER_RECORDS_MAX);
 }
 
+// The key need not have been set: deleting it is also how an operator releases the topics of a restore.
+static bool resumes_cleanup(const wish *wishes, int32_t count, const struct entries *next)
+{
+    bool is_named = false, is_paused = false;
+    for (int32_t i = 0; i < count; i++)
+        is_named |= slice_equal_str(wishes[i].name, CLEANUP_PAUSED_KEY);
+    struct slice value = value_of(next, SLICE_LIT(CLEANUP_PAUSED_KEY));
+    return is_named && !(value.len > 0 && config_read_bool(value, &is_paused) && is_paused);
+}
+
 // `protection` is NULL for a change that protected topics must follow too.
 static struct refusal alter(struct controller *c, int8_t type, struct slice name, const wish *wishes,
                             int32_t count, bool replace, struct protected_request *protection,
@@ -415,6 +427,8 @@ static struct refusal alter(struct controller *c, int8_t type, struct slice name
     write_difference(records, type, name, now, &next);
     if (type == CONFIG_RESOURCE_BROKER && name.len == 0)
         controller__note_operators_min_isr(c, value_of(&next, SLICE_LIT(MIN_ISR)), records);
+    if (type == CONFIG_RESOURCE_BROKER && name.len == 0 && resumes_cleanup(wishes, count, &next))
+        cleanup_hold_lift(records, c->image);
     if (records->count > CONTROLLER_RECORDS_MAX)
         no = too_many(c);
     else if (protection)

@@ -32,6 +32,17 @@ struct backup_restore backup_restore_of(const struct image *image, struct uuid t
     return (struct backup_restore){fills ? BACKUP_RESTORE_FILLING : BACKUP_RESTORE_PROMOTING, copy.source_id};
 }
 
+static bool is_of_mirror(const struct image *image, struct uuid topic)
+{
+    struct mirrored_topic copy;
+    return image && mirrored_topic_of(image, topic, &copy) && !backup_restore_is_source(&copy);
+}
+
+bool backup_restore_explains_change(const struct image *before, const struct image *after, struct uuid topic)
+{
+    return !is_of_mirror(before, topic) && !is_of_mirror(after, topic);
+}
+
 void backup_restore_write(struct record_list *records, struct uuid topic, struct uuid series, time_ms now)
 {
     mirrored_topic_write(records, topic,

@@ -29,6 +29,9 @@ static inline bool backup_restore_is_unfinished(struct backup_restore r)
 {
     return r.phase == BACKUP_RESTORE_FILLING || r.phase == BACKUP_RESTORE_PROMOTING;
 }
+// Whether a topic is a mirror's copy in neither image, of which `before` may be NULL. Then a change of its
+// sections (mirrors.h) comes from a restore, and means nothing to any mirror, group or transaction.
+bool backup_restore_explains_change(const struct image *before, const struct image *after, struct uuid topic);
 // Makes a new topic such a copy.
 void backup_restore_write(struct record_list *records, struct uuid topic, struct uuid series, time_ms now);
 // Makes it an ordinary topic.

@@ -21,6 +21,8 @@ PRIVATE(RESTORE, "restore/", TOPIC, SWEPT,
     "PARTITION [BROKER] = STATE BROKER ID TIME START END FORMER-START FORMER-END FINGERPRINT OTHER-TOPIC NEXT-EPOCH",
     "controller/loss/restores.h")
 PRIVATE(FROM_BACKUP, "from-backup/", TOPIC, SWEPT, "series = ID; lacks = records", "metadata/backup_restores.h")
+PRIVATE(HELD, "held/", TOPIC, SWEPT, "hold = OFFSET", "metadata/cleanup_hold.h")
+PRIVATE(HOLD, "hold", CLUSTER, KEPT, "hold = OFFSET", "metadata/cleanup_hold.h")
 PRIVATE(FACTOR, "factor/", TOPIC, SWEPT, "follows = true or false", "controller/default_factor.h")
 PRIVATE(RECOVERY, "recovery", CLUSTER, KEPT, "GENERATION = EPOCH END-OFFSET HASH", "recovery/generation.h")
 

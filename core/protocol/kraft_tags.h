@@ -351,6 +351,8 @@ struct kp_scram_check kp_tag_get_scram_check(const struct kp_unknown_tags *tags)
 // TopicRecord: a flag, if nobody has named the replication factor (core/controller/default_factor.h).
 // A topic's result of DescribeConfigs has it while that holds, but only for Kraft's tools.
 #define KP_TAG_DEFAULT_FACTOR 10000
+// A topic's result of DescribeConfigs, for Kraft's tools: a flag, if core/metadata/cleanup_hold.h holds it.
+#define KP_TAG_CLEANUP_HELD 10167
 
 // DescribeLogDirs response, per directory: one byte, the percentage to which moves fill its disk.
 #define KP_TAG_FILL_PERCENT 10014

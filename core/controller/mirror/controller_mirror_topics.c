@@ -120,27 +120,39 @@ static void promote_partition(struct controller *c, const struct mirror_switch *
     mirrored_partition_write(records, c->image, w->id, &w->origin, index, &p);
 }
 
+static bool promote_topic(struct controller *c, const struct mirror_switch *s, struct walk *w,
+                          struct record_list *records)
+{
+    if (records->count >= RECORDS_MAX)
+        return false;
+    if (s->id >= 0) {
+        w->origin.promotion = promotion_of(s->kind);
+        mirrored_topic_write_promotion(records, w->id, &w->origin);
+    }
+    for (partition_id i = 0; i < topic_partition_count(w->topic); i++) {
+        if (records->count >= RECORDS_MAX)
+            return false;
+        promote_partition(c, s, w, i, records);
+    }
+    w->origin.promoted = true;
+    mirrored_topic_write(records, w->id, &w->origin);
+    return true;
+}
+
 bool mirrors__promote(struct controller *c, const struct mirror *m, const struct mirror_switch *s,
                       struct record_list *records)
 {
-    for (struct walk w = {0}; next_topic(c, m, s, &w);) {
-        if (w.origin.promoted)
-            continue;
-        if (records->count >= RECORDS_MAX)
+    for (struct walk w = {0}; next_topic(c, m, s, &w);)
+        if (!w.origin.promoted && !promote_topic(c, s, &w, records))
             return false;
-        if (s->id >= 0) {
-            w.origin.promotion = promotion_of(s->kind);
-            mirrored_topic_write_promotion(records, w.id, &w.origin);
-        }
-        for (partition_id i = 0; i < topic_partition_count(w.topic); i++) {
-            if (records->count >= RECORDS_MAX)
-                return false;
-            promote_partition(c, s, &w, i, records);
-        }
-        w.origin.promoted = true;
-        mirrored_topic_write(records, w.id, &w.origin);
-    }
     return true;
+}
+
+bool mirrors__promote_restored(struct controller *c, const struct image_topic *t, struct record_list *records)
+{
+    struct walk w = {.topic = t, .id = topic_id(t)};
+    return !mirrored_topic_of(c->image, w.id, &w.origin) ||
+           promote_topic(c, &(struct mirror_switch){.kind = SWITCH_PROMOTE}, &w, records);
 }
 
 // ---- the way back

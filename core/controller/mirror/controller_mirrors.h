@@ -39,6 +39,8 @@ struct refusal mirrors__check_topics(struct controller *c, const struct mirror *
                                      const struct mirror_switch *s);
 bool mirrors__promote(struct controller *c, const struct mirror *m, const struct mirror_switch *s,
                       struct record_list *records);
+bool mirrors__promote_restored(struct controller *c, const struct image_topic *t,
+                               struct record_list *records);
 bool mirrors__discard(struct controller *c, const struct mirror *m, const struct mirror_switch *s,
                       struct record_list *records);
 // *keeps_copies: the mirror has read-only topics that are not the switch's.

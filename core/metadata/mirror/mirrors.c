@@ -329,6 +329,9 @@ bool mirror_delta_changes_roles(const struct image_delta *delta)
 {
     for (const struct delta_config *c = delta->configs; c && c < delta->configs + delta->configs_count; c++) {
         struct private_section s;
+        if (private_section_parse(PRIVATE_MIRRORED, c->type, c->name, &s) &&
+            backup_restore_explains_change(delta->from, delta->to, s.topic))
+            continue;
         if (mirror_section_parse(c->type, c->name, &s) && (s.index < 0 || changes_role(delta, s)))
             return true;
     }

@@ -2,7 +2,8 @@
 // Keeps a copy for each mirrored partition that this broker leads, and tells the controller what they find.
 //
 // Both compare the state with the newest image instead of following changes, so a lost request or a skipped
-// image needs no care.
+// image needs no care. Only a restore from a backup is followed topic by topic: it changes thousands of them
+// in turn, and each change would cost them all.
 #include "core/server/mirror/mirror_priv.h"
 
 #include "core/base/mem.h"
@@ -11,6 +12,7 @@
 #include "core/protocol/gen/commit_mirror_request.h"
 #include "core/server/mirror/mirror_sync.h"
 #include "core/server/replica_manager/replica_manager.h"
+#include "core/metadata/backup_restores.h"
 
 #define TICK_MS 500
 #define REFRESH_TICKS 20 // between two Metadata requests for all partitions
@@ -275,6 +277,29 @@ static void drop_unwanted(struct mirror_service *s)
     }
 }
 
+static void end_review(struct mirror_service *s)
+{
+    mirror_sync_apply(&s->tasks, s->home, s->image);
+    if (!node_timer_running(&s->tick))
+        node_timer_start(s->loop, &s->tick, TICK_MS);
+}
+
+// For a topic from a backup, which has no source.
+static void review_restored(struct mirror_service *s, const struct image_topic *t)
+{
+    struct mirrored_topic origin;
+    bool mirrored = mirrored_topic_of(s->image, topic_id(t), &origin);
+    for (partition_id i = 0; i < topic_partition_count(t); i++) {
+        struct copy *c = mirror__find(s, topic_id(t), i);
+        if (c)
+            c->pass = s->pass - 1;
+        if (mirrored && topic_partition(t, i) && topic_partition(t, i)->leader == s->broker->settings.id)
+            review_partition(s, t, &origin, i);
+        if ((c = mirror__find(s, topic_id(t), i)) != NULL && c->pass != s->pass)
+            free_copy(c);
+    }
+}
+
 static void review_cb(struct node_timer *timer)
 {
     struct mirror_service *s = LIST_ENTRY(timer, struct mirror_service, review);
@@ -296,9 +321,7 @@ static void review_cb(struct node_timer *timer)
             review_partition(s, topic, &origin, w.index);
     }
     drop_unwanted(s);
-    mirror_sync_apply(&s->tasks, s->home, s->image);
-    if (!node_timer_running(&s->tick))
-        node_timer_start(s->loop, &s->tick, TICK_MS);
+    end_review(s);
 }
 
 // ---- images
@@ -307,6 +330,8 @@ struct update {
     struct node_task task;
     struct mirror_service *service;
     const struct image *image; // one reference
+    bool reviews_all;
+    struct hmap restored; // otherwise these topics of the image, by id
 };
 
 static void update_cb(struct node_task *t)
@@ -319,8 +344,16 @@ static void update_cb(struct node_task *t)
     }
     image_unref(s->image);
     s->image = u->image;
-    if (!s->stopped && !node_timer_running(&s->review))
+    bool is_due = !s->stopped && !node_timer_running(&s->review);
+    if (is_due && u->reviews_all) {
         node_timer_start(s->loop, &s->review, 0);
+    } else if (is_due) {
+        size_t at = 0;
+        for (const struct hmap_slot *slot; (slot = hmap_next(&u->restored, &at)) != NULL;)
+            review_restored(s, slot->value);
+        end_review(s);
+    }
+    hmap_fini(&u->restored);
     mem_free(u);
 }
 
@@ -334,15 +367,40 @@ static bool changes_mirrored_partition(const struct image_delta *delta)
     return false;
 }
 
+static bool add_restored(struct update *u, const struct image_delta *delta, struct uuid id)
+{
+    const struct image_topic *t = image_topic(delta->to, id);
+    if (!t || !backup_restore_explains_change(delta->from, delta->to, id))
+        return false;
+    (void)hmap_put_uuid(&u->restored, id, (void *)t);
+    return true;
+}
+
+// False: something else has changed too.
+static bool find_restored(struct update *u, const struct image_delta *delta)
+{
+    bool is_all = delta->brokers_count == 0;
+    struct private_section s;
+    for (int64_t i = 0; is_all && i < delta->configs_count; i++)
+        if (mirror_section_parse(delta->configs[i].type, delta->configs[i].name, &s))
+            is_all = s.kind == PRIVATE_MIRRORED && add_restored(u, delta, s.topic);
+    for (int64_t i = 0; is_all && i < delta->partitions_count; i++)
+        if (i == 0 || delta->partitions[i].topic != delta->partitions[i - 1].topic)
+            is_all = add_restored(u, delta, topic_id(delta->partitions[i].topic));
+    return is_all;
+}
+
 static void applied_cb(struct replica_observer *o, const struct image *image, const struct image_delta *delta)
 {
     struct mirror_service *s = LIST_ENTRY(o, struct mirror_service, observer);
     if (!mirror_delta_matters(delta) &&
         !(s->in_use && (delta->brokers_count > 0 || changes_mirrored_partition(delta))))
         return;
-    s->in_use = true;
     struct update *u = mem_alloc(sizeof *u);
     *u = (struct update){.task.run = update_cb, .service = s, .image = image_ref(image)};
+    hmap_init(&u->restored, HMAP_UUID);
+    u->reviews_all = !s->in_use || image != delta->to || !find_restored(u, delta);
+    s->in_use = true;
     node_loop_post(s->loop, &u->task);
 }
 

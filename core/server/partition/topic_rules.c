@@ -17,6 +17,7 @@
 #include "core/metadata/topic_name.h"
 #include "core/server/partition/broker_env.h"
 #include "core/server/partition/image_configs.h"
+#include "core/metadata/cleanup_hold.h"
 
 _Static_assert(TOPIC_CODEC_NONE == (int)CODEC_NONE && TOPIC_CODEC_GZIP == (int)CODEC_GZIP &&
                    TOPIC_CODEC_SNAPPY == (int)CODEC_SNAPPY && TOPIC_CODEC_LZ4 == (int)CODEC_LZ4 &&
@@ -48,6 +49,12 @@ static bool is_from_backup(const struct image *image, struct slice name)
 {
     const struct image_topic *t = image_topic_named(image, name);
     return t != NULL && backup_restore_of(image, topic_id(t)).phase != BACKUP_RESTORE_NONE;
+}
+
+static bool has_cleanup_hold(const struct image *image, struct slice name)
+{
+    const struct image_topic *t = image_topic_named(image, name);
+    return t != NULL && cleanup_hold_covers(image, topic_id(t));
 }
 
 // Otherwise a copy could delete what its source still has.
@@ -125,6 +132,8 @@ bool topic_rules_inherit_change(const struct image_delta *delta, const struct de
     char own[16];
     (void)snprintf(own, sizeof own, "%d", self);
     struct private_section section;
+    if (private_section_parse(PRIVATE_HOLD, c->type, c->name, &section))
+        return true;
     if (private_section_parse(PRIVATE_DERIVED_CONFIGS, c->type, c->name, &section))
         return !delta->from || min_isr_goes_by_factor(delta->from) != min_isr_goes_by_factor(delta->to);
     return c->type == CONFIG_RESOURCE_BROKER && (c->name.len == 0 || slice_equal_str(c->name, own)) &&
@@ -167,10 +176,10 @@ struct topic_rules *topic_rules_make(const struct image *image, const struct bro
     bool held = is_restored(image, topic);
     bool paused = held || config_resolve_bool(&chain, CONFIG_KIND_BROKER, CLEANUP_PAUSED_KEY);
     r->is_from_backup = is_from_backup(image, topic);
-    if (paused)
+    if (paused || has_cleanup_hold(image, topic))
         pause_cleanup(topic, &log);
-    // The restore of a snapshot pauses the cleanup, and a tiered topic would then fill the disk. Local
-    // retention deletes no record, so it goes on in the topics that come from a backup.
+    // A tiered topic from a backup may be larger than the disk. Local retention deletes no record, so it goes
+    // on in such a topic.
     if (held || (paused && !r->is_from_backup))
         r->tier.local_retention_ms = r->tier.local_retention_bytes = -1;
     if (held) // the operator may yet take the copy back

@@ -352,7 +352,8 @@ static void apply_configs(struct applying *a)
         if (topic_rules_inherit_change(a->delta, c, a->m->env->settings->id) ||
             (of_mirror && s.kind != PRIVATE_MIRRORED)) {
             all = true; // the default of every topic may have changed
-        } else if (of_mirror && s.index < 0 && image_topic(a->image, s.topic) != NULL) {
+        } else if ((of_mirror || private_section_parse(PRIVATE_HELD, c->type, c->name, &s)) && s.index < 0 &&
+                   image_topic(a->image, s.topic) != NULL) {
             set_topic_rules(a, image_topic(a->image, s.topic));
         } else if (c->type == CONFIG_RESOURCE_TOPIC && !all) {
             const struct image_topic *t = image_topic_named(a->image, c->name);

@@ -94,11 +94,25 @@ int positions_fetch(const struct fan_out *f, struct position_answers *out);
 void positions_take(const struct fan_out *f, const struct position_answers *in, json_t *by_topic,
                     json_t *left_out, json_t *failed);
 void positions_limit(struct series *s); // to the ends of its partitions
-// These two leave out the groups of --skip-group. The first refuses a group with members.
-int positions_check(struct admin *a, const struct series *s);
-int positions_commit(struct admin *a, const struct series *s, const char *topic);
-// For a topic that was restored before: names the groups that have no offset in it, and may commit theirs.
-int positions_catch_up(struct admin *a, const struct series *s, const char *topic, bool commits);
+
+// A topic whose groups get their positions. `status` begins as ADMIN_OK, and gets the exit code.
+struct positions_topic {
+    const struct series *series;
+    const char *name;
+    int status;
+};
+
+enum positions_task {
+    POSITIONS_SET,
+    POSITIONS_SET_MISSING,  // for topics that were restored before: of the groups that have none there
+    POSITIONS_NAME_MISSING, // only warns of those
+};
+
+// These two leave out the groups of --skip-group. The first refuses a group with members. It lists the
+// cluster's groups into *listed unless an earlier call has; that is the caller's.
+int positions_check(struct admin *a, const struct series *s, json_t **listed);
+void positions_restore(struct admin *a, struct positions_topic *topics, size_t count,
+                       enum positions_task task);
 void positions_drop_skipped(const struct admin *a, json_t *names);
 
 // ---- archive.c: all manifests of a location

@@ -28,7 +28,7 @@ static int list_groups(struct group_client *g, json_t **out)
     json_t *found = NULL;
     int err = kclient_refresh(g->a->client, &g->a->err);
     int status = err != 0 ? admin_failed(g->a, err) : admin_report(g->a, group_list_all(g, &found));
-    *out = json_incref(found);
+    *out = status == ADMIN_OK ? json_incref(found) : NULL;
     return status;
 }
 
@@ -256,25 +256,23 @@ static int check_namesake(struct admin *a, const struct series *s, const char *g
     return strcmp(state, "Empty") == 0 ? ADMIN_OK : refuse_members(a, s, group);
 }
 
-int positions_check(struct admin *a, const struct series *s)
+int positions_check(struct admin *a, const struct series *s, json_t **listed)
 {
     struct group_client g;
-    json_t *groups = NULL;
     int status = admin_report(a, group_open(&g, a));
-    if (status == ADMIN_OK && json_object_size(s->groups) > 0)
-        status = list_groups(&g, &groups);
+    if (status == ADMIN_OK && json_object_size(s->groups) > 0 && !*listed)
+        status = list_groups(&g, listed);
     for (void *it = json_object_iter(s->groups); it; it = json_object_iter_next(s->groups, it)) {
         const char *name = json_object_iter_key(it);
-        if (!is_skipped(a, name) && check_namesake(a, s, name, json_object_get(groups, name)) != ADMIN_OK)
+        if (!is_skipped(a, name) && check_namesake(a, s, name, json_object_get(*listed, name)) != ADMIN_OK)
             status = ADMIN_REFUSED;
     }
-    json_decref(groups);
     group_close(&g);
     return status;
 }
 
 // The offsets get no leader epoch, since the restored log has epochs of its own.
-static json_t *commit_request(const char *group, const char *topic, const json_t *rows)
+static json_t *commit_topic(const char *topic, const json_t *rows)
 {
     json_t *partitions = json_array(), *row;
     for (size_t i = 0; (row = json_array_get(rows, i)); i++)
@@ -282,19 +280,17 @@ static json_t *commit_request(const char *group, const char *topic, const json_t
                               json_pack("{s:I, s:I, s:O?}", "partitionIndex", field_number(row, "partition"),
                                         "committedOffset", field_number(row, "offset"), "committedMetadata",
                                         json_object_get(row, "metadata")));
-    return json_pack("{s:s, s:[{s:s, s:o}]}", "groupId", group, "topics", "name", topic, "partitions",
-                     partitions);
+    return json_pack("{s:s, s:o}", "name", topic, "partitions", partitions);
 }
 
-static json_t *start_request(const char *group, const char *topic, const json_t *rows)
+static json_t *start_topic(const char *topic, const json_t *rows)
 {
     json_t *partitions = json_array(), *row;
     for (size_t i = 0; (row = json_array_get(rows, i)); i++)
         json_array_append_new(partitions,
                               json_pack("{s:I, s:I}", "partitionIndex", field_number(row, "partition"),
                                         "startOffset", field_number(row, "offset")));
-    return json_pack("{s:s, s:[{s:s, s:o}]}", "groupId", group, "topics", "topicName", topic, "partitions",
-                     partitions);
+    return json_pack("{s:s, s:o}", "topicName", topic, "partitions", partitions);
 }
 
 static struct admin_result read_commits(struct group_client *g, struct group_batch batch)
@@ -311,13 +307,15 @@ static struct admin_result read_commits(struct group_client *g, struct group_bat
 struct position_api {
     bool is_for_share_groups;
     int key, version;
-    json_t *(*request)(const char *group, const char *topic, const json_t *rows);
+    json_t *(*request_topic)(const char *topic, const json_t *rows);
+    const char *topics_key, *name_key; // in the response
     struct admin_result (*read_offsets)(struct group_client *g, struct group_batch batch);
 };
 
 static const struct position_api apis[] = {
-    {false, KP_API_OFFSET_COMMIT, COMMIT_VERSION, commit_request, read_commits},
-    {true, KP_API_ALTER_SHARE_GROUP_OFFSETS, 0, start_request, share_groups_read_offsets},
+    {false, KP_API_OFFSET_COMMIT, COMMIT_VERSION, commit_topic, "topics", "name", read_commits},
+    {true, KP_API_ALTER_SHARE_GROUP_OFFSETS, 0, start_topic, "responses", "topicName",
+     share_groups_read_offsets},
 };
 #define APIS_END (apis + sizeof apis / sizeof *apis)
 
@@ -328,110 +326,163 @@ static bool may_pass(const struct group_entry *e)
            e->error == KE_FENCED_STATE_EPOCH;
 }
 
-static int commit_groups(struct group_client *g, const struct position_api *api, const struct series *s,
-                         const char *topic, struct group_batch batch)
+// Sets the positions of one kind of group in many topics, with one request for each group.
+struct setting {
+    struct group_client g;
+    const struct position_api *api;
+    struct positions_topic *topics;
+    json_t *due; // by group and then by the topic's name: its index in `topics`, until the position is there
+};
+
+static struct positions_topic *topic_at(const struct setting *s, void *it)
 {
+    return &s->topics[json_integer_value(json_object_iter_value(it))];
+}
+
+static json_t *find_due(const struct admin *a, const struct position_api *api,
+                        const struct positions_topic *topics, size_t count)
+{
+    json_t *due = json_object();
+    for (size_t i = 0; i < count; i++) {
+        json_t *groups = topics[i].status == ADMIN_OK ? topics[i].series->groups : NULL;
+        for (void *it = json_object_iter(groups); it; it = json_object_iter_next(groups, it)) {
+            const char *group = json_object_iter_key(it);
+            if (series_is_share_group(json_object_iter_value(it)) != api->is_for_share_groups ||
+                is_skipped(a, group))
+                continue;
+            if (!json_object_get(due, group))
+                json_object_set_new(due, group, json_object());
+            json_object_set_new(json_object_get(due, group), topics[i].name, json_integer((json_int_t)i));
+        }
+    }
+    return due;
+}
+
+static json_t *request_of(const struct setting *s, const char *group)
+{
+    json_t *due = json_object_get(s->due, group), *topics = json_array();
+    for (void *it = json_object_iter(due); it; it = json_object_iter_next(due, it)) {
+        const struct positions_topic *t = topic_at(s, it);
+        json_array_append_new(topics,
+                              s->api->request_topic(t->name, json_object_get(t->series->groups, group)));
+    }
+    return json_pack("{s:s, s:o}", "groupId", group, "topics", topics);
+}
+
+// A refusal for one topic leaves the others of the group done.
+static void take_response(const struct setting *s, struct group_entry *e, json_t *response)
+{
+    json_t *due = json_object_get(s->due, e->id), *topic;
+    e->error = group_error(response);
+    if (e->error == KE_NONE)
+        json_object_clear(due);
+    bool is_refused = json_integer_value(json_object_get(response, "errorCode")) != KE_NONE;
+    for (size_t i = 0; !is_refused && (topic = field_at(response, s->api->topics_key, i)); i++)
+        if (group_error(topic) == KE_NONE)
+            json_object_del(due, field_text(topic, s->api->name_key));
+    json_object_clear(response); // the retries must not add up
+}
+
+static int refuse_group(const struct setting *s, const struct group_entry *e)
+{
+    struct admin *a = s->g.a;
+    void *first = json_object_iter(json_object_get(s->due, e->id));
+    if (first && (e->error == KE_UNKNOWN_MEMBER_ID || e->error == KE_NON_EMPTY_GROUP))
+        return refuse_members(a, topic_at(s, first)->series, e->id);
+    return backup_refusal(a, arena_printf(&a->arena, "group %s", e->id), e->error, SLICE_NULL);
+}
+
+// The exit code is that of the calls. What a group refuses stays due.
+static int commit_groups(struct setting *s, struct group_batch batch)
+{
+    struct group_client *g = &s->g;
     struct group_exchange *each = arena_alloc(&g->a->arena, (batch.count + 1) * sizeof *each);
     struct group_batch left = batch;
     int64_t since_ms = 0;
     do {
-        for (size_t i = 0; i < left.count; i++) {
-            const char *id = left.at[i]->id;
-            each[i] = (struct group_exchange){id, left.at[i]->coordinator,
-                                              api->request(id, topic, json_object_get(s->groups, id)), NULL};
-        }
-        int status = admin_report(g->a, group_call_each(g, api->key, api->version, each, left.count));
+        for (size_t i = 0; i < left.count; i++)
+            each[i] = (struct group_exchange){left.at[i]->id, left.at[i]->coordinator,
+                                              request_of(s, left.at[i]->id), NULL};
+        int status = admin_report(g->a, group_call_each(g, s->api->key, s->api->version, each, left.count));
         if (status != ADMIN_OK)
             return status;
-        for (size_t i = 0; i < left.count; i++) {
-            left.at[i]->error = group_error(each[i].response);
-            json_object_clear(each[i].response); // the retries must not add up
-        }
+        for (size_t i = 0; i < left.count; i++)
+            take_response(s, left.at[i], each[i].response);
         left = group_batch_where(g, left, may_pass);
     } while (left.count > 0 && group_retry(g, &since_ms));
-    for (size_t i = 0; i < batch.count; i++) {
-        struct group_entry *e = batch.at[i];
-        if (e->error == KE_UNKNOWN_MEMBER_ID || e->error == KE_NON_EMPTY_GROUP)
-            e->status = refuse_members(g->a, s, e->id);
-        else if (e->error != KE_NONE)
-            return backup_refusal(g->a, arena_printf(&g->a->arena, "group %s", e->id), e->error, SLICE_NULL);
-    }
-    return group_batch_status(batch, ADMIN_OK);
+    for (size_t i = 0; i < batch.count; i++)
+        if (batch.at[i]->error != KE_NONE)
+            (void)refuse_group(s, batch.at[i]);
+    return ADMIN_OK;
 }
 
-static json_t *chosen_groups(const struct admin *a, const struct position_api *api, const struct series *s)
+// Keeps the groups that lack offsets in a topic, and only those topics as due. `summary` gets a copy of them.
+static int keep_unrestored(struct setting *s, struct group_batch *batch)
 {
-    json_t *names = json_array();
-    for (void *it = json_object_iter(s->groups); it; it = json_object_iter_next(s->groups, it))
-        if (series_is_share_group(json_object_iter_value(it)) == api->is_for_share_groups &&
-            !is_skipped(a, json_object_iter_key(it)))
-            json_array_append_new(names, json_string(json_object_iter_key(it)));
-    return names;
-}
-
-int positions_commit(struct admin *a, const struct series *s, const char *topic)
-{
-    struct group_client g;
-    int status = admin_report(a, group_open(&g, a));
-    for (const struct position_api *api = apis; api < APIS_END; api++) {
-        json_t *names = chosen_groups(a, api, s);
-        for (size_t next = 0; status == ADMIN_OK && next < json_array_size(names); group_release(&g))
-            status = commit_groups(&g, api, s, topic, group_batch_next(&g, names, &next));
-        json_decref(names);
-    }
-    group_close(&g);
-    return status;
-}
-
-// Keeps the groups that have no offsets in the topic.
-static int keep_unrestored(struct group_client *g, const struct position_api *api, const char *topic,
-                           struct group_batch *batch)
-{
-    (void)admin_report(g->a, api->read_offsets(g, *batch));
-    int status = group_batch_status(*batch, ADMIN_OK);
+    int status = admin_report(s->g.a, s->api->read_offsets(&s->g, *batch));
     size_t kept = 0;
     for (size_t i = 0; i < batch->count; i++) {
-        json_t *offsets = batch->at[i]->offsets;
-        void *it = json_object_iter(offsets);
-        while (it && strcmp(field_text(json_object_iter_value(it), "topic"), topic) != 0)
-            it = json_object_iter_next(offsets, it);
-        if (!it)
-            batch->at[kept++] = batch->at[i];
+        struct group_entry *e = batch->at[i];
+        json_t *due = json_object_get(s->due, e->id);
+        if (e->status != ADMIN_OK)
+            continue;
+        for (void *it = json_object_iter(e->offsets); it; it = json_object_iter_next(e->offsets, it))
+            json_object_del(due, field_text(json_object_iter_value(it), "topic"));
+        e->summary = group_hold(&s->g, json_copy(due));
+        if (json_object_size(due) > 0)
+            batch->at[kept++] = e;
     }
     batch->count = kept;
-    return status;
+    return status == ADMIN_UNREACHABLE ? status : ADMIN_OK;
 }
 
-static void name_unrestored(struct admin *a, const char *topic, struct group_batch batch, bool commits)
+static void name_unrestored(const struct setting *s, const struct group_entry *e, enum positions_task task)
 {
-    for (size_t i = 0; i < batch.count; i++) {
-        if (commits)
-            (void)admin_refused(a, "note: %s was restored before, and group %s has its offsets now", topic,
-                                batch.at[i]->id);
-        else
-            (void)admin_refused(a, "warning: %s was restored before, but group %s has no offsets in it",
-                                topic, batch.at[i]->id);
+    json_t *due = json_object_get(s->due, e->id);
+    for (void *it = json_object_iter(e->summary); it; it = json_object_iter_next(e->summary, it)) {
+        const char *topic = json_object_iter_key(it);
+        if (task == POSITIONS_NAME_MISSING) {
+            (void)admin_refused(s->g.a, "warning: %s was restored before, but group %s has no offsets in it",
+                                topic, e->id);
+            json_object_del(due, topic);
+        } else if (!json_object_get(due, topic)) {
+            (void)admin_refused(s->g.a, "note: %s was restored before, and group %s has its offsets now",
+                                topic, e->id);
+        }
     }
 }
 
-int positions_catch_up(struct admin *a, const struct series *s, const char *topic, bool commits)
+static int set_batch(struct setting *s, struct group_batch batch, enum positions_task task)
 {
-    struct group_client g;
-    int status = admin_report(a, group_open(&g, a));
-    for (const struct position_api *api = apis; api < APIS_END; api++) {
-        json_t *names = chosen_groups(a, api, s);
-        for (size_t next = 0; status == ADMIN_OK && next < json_array_size(names); group_release(&g)) {
-            struct group_batch batch = group_batch_next(&g, names, &next);
-            status = keep_unrestored(&g, api, topic, &batch);
-            if (status == ADMIN_OK && commits)
-                status = commit_groups(&g, api, s, topic, batch);
-            if (status == ADMIN_OK)
-                name_unrestored(a, topic, batch, commits);
+    int status = task == POSITIONS_SET ? ADMIN_OK : keep_unrestored(s, &batch);
+    if (status == ADMIN_OK && task != POSITIONS_NAME_MISSING)
+        status = commit_groups(s, batch);
+    for (size_t i = 0; task != POSITIONS_SET && i < batch.count; i++)
+        name_unrestored(s, batch.at[i], task);
+    return status;
+}
+
+void positions_restore(struct admin *a, struct positions_topic *topics, size_t count,
+                       enum positions_task task)
+{
+    if (count == 0)
+        return;
+    struct setting s = {.topics = topics};
+    int status = admin_report(a, group_open(&s.g, a));
+    for (s.api = apis; s.api < APIS_END; s.api++) {
+        s.due = find_due(a, s.api, topics, count);
+        json_t *names = backup_add_keys(json_array(), s.due);
+        for (size_t next = 0; status == ADMIN_OK && next < json_array_size(names); group_release(&s.g))
+            status = set_batch(&s, group_batch_next(&s.g, names, &next), task);
+        for (void *group = json_object_iter(s.due); group; group = json_object_iter_next(s.due, group)) {
+            json_t *due = json_object_iter_value(group);
+            for (void *it = json_object_iter(due); it; it = json_object_iter_next(due, it))
+                topic_at(&s, it)->status = status != ADMIN_OK ? status : ADMIN_REFUSED;
         }
         json_decref(names);
+        json_decref(s.due);
     }
-    group_close(&g);
-    return status;
+    group_close(&s.g);
 }
 
 void positions_drop_skipped(const struct admin *a, json_t *names)

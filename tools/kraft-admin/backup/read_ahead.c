@@ -206,9 +206,10 @@ void read_ahead_close(struct read_ahead *r)
 
 static void go_to(struct read_ahead *r, const struct series *s, partition_id index, size_t file)
 {
-    size_t position = 0;
-    while (position < r->order_count && r->order[position] != s)
-        position++;
+    size_t position = r->order_count;
+    for (size_t i = 0; position == r->order_count && i < r->order_count; i++) // it mostly lies just ahead
+        if (r->order[(r->next.position + i) % r->order_count] == s)
+            position = (r->next.position + i) % r->order_count;
     r->next = (struct place){position, s, index, file};
     r->state = AHEAD_READING;
 }

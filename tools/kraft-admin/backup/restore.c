@@ -26,6 +26,7 @@ void restore_end(struct restore *r)
     read_ahead_close(r->reads);
     restore_room_free(r->room);
     restore_files_free(r->files);
+    json_decref(r->groups);
 }
 
 static int restore_chosen(struct restore *r, const struct series *s)
@@ -83,6 +84,7 @@ static int restore_topics(struct restore *r, const json_t *names, struct series 
         found |= list != NULL;
         status = one != ADMIN_OK ? one : status;
     }
+    status = restore_worse(status, restore_flush(r));
     return found || status != ADMIN_OK ? status
                                        : admin_refused(a, "%s has no backup", store_location(r->store));
 }

@@ -34,8 +34,12 @@ struct restore {
     json_t *given;                      // the configs of the options
     json_t *rows;                       // of the output
     enum restore_pass pass;
-    bool has_retention; // a topic that the check has accepted would delete old records
-    bool lacks_data;    // the restore gives less than the cluster had, and has said so
+    bool has_retention;        // a topic that the check has accepted would delete old records
+    bool can_hold;             // the controller has last said that it can pause the cleanup of single topics
+    bool holds_cleanup;        // it must do so for the topics of this restore
+    json_t *groups;            // for positions_check
+    struct restore_wave *wave; // the topics that wait for restore_flush; NULL if none
+    bool lacks_data;           // the restore gives less than the cluster had, and has said so
 };
 
 // ---- restore.c
@@ -67,11 +71,26 @@ struct restore_run {
     bool lacks_records;                // the controller knows of a skipped file
 };
 
-#define RESTORE_DAMAGED (-1) // as an exit code: `damaged` is a new file of a snapshot, and a->err says why
+// Adds a topic to the next wave, and restores the one before if that is full. Call restore_flush after the
+// last. Both return an exit code for the topics that they have restored.
 int restore_series(struct restore *r, const struct series *s);
-void restore_add_row(struct restore *r, const struct series *s, const char *name, const char *result);
-// Sends what the leader's log lacks. With `settles`, it also waits until that log is committed.
-int restore_send_partition(struct restore_run *run, partition_id index, bool settles);
+int restore_flush(struct restore *r);
+// Of two exit codes. A cluster that cannot be reached ends the restore.
+static inline int restore_worse(int status, int later)
+{
+    return later == ADMIN_OK || status == ADMIN_UNREACHABLE ? status : later;
+}
+// The row belongs to the output.
+json_t *restore_add_row(struct restore *r, const struct series *s, const char *name, const char *result);
+
+// Each includes those before it.
+enum restore_goal {
+    RESTORE_SENT,    // the leader's log has all batches
+    RESTORE_STARTED, // it is committed, and starts where the backup does
+    RESTORE_SETTLED, // that start is durable, and the followers have it
+};
+#define RESTORE_DAMAGED (-1) // as an exit code: `damaged` is a new file of a snapshot, and a->err says why
+int restore_send_partition(struct restore_run *run, partition_id index, enum restore_goal goal);
 bool restore_has_ended_at(struct restore_run *run, partition_id index); // as far as its leader knows
 
 // ---- old_producers.c: lets a log do without the marker that makes it forget its producers

@@ -22,22 +22,34 @@ struct disk {
     int32_t broker;     // an index below `brokers_count`
     int64_t size, free; // both 0 if it takes no replicas
     json_t *held;       // the bytes of each topic that it has
+    int64_t yielded;    // the sum of those that count as room
 };
 
 struct claim {
-    char *topic;
-    int64_t bytes;   // of one replica of all partitions
-    int64_t largest; // of one partition
-    int32_t factor;  // at most `brokers_count`
+    const char *topic; // NULL: none
+    int64_t bytes;     // of one replica of all partitions
+    int64_t largest;   // of one partition
+    int32_t factor;    // at most `brokers_count`
 };
 
+// The claims with one factor.
+struct demand {
+    int64_t bytes;
+    struct claim tallest; // has the largest partition
+};
+
+// A restore without a snapshot checks after each topic, so a check must not cost all claims.
 struct restore_room {
     struct admin *a;
     struct disk *disks;
     size_t disks_count;
-    int32_t brokers_count; // that run; 0 if the room is not known
-    struct claim *claims;
-    size_t claims_count;
+    int32_t brokers_count;  // that run; 0 if the room is not known
+    struct demand *demands; // by factor, from 0 to `brokers_count`
+    struct claim most;      // takes the most room
+    struct {
+        struct claim claim, most;
+        struct demand demand;
+    } last;           // claim, and what it has replaced
     json_t *yielding; // as keys, the topics whose present bytes count as room
 };
 
@@ -129,11 +141,9 @@ void restore_room_free(struct restore_room *room)
         return;
     for (size_t i = 0; i < room->disks_count; i++)
         json_decref(room->disks[i].held);
-    for (size_t i = 0; i < room->claims_count; i++)
-        mem_free(room->claims[i].topic);
     json_decref(room->yielding);
     mem_free(room->disks);
-    mem_free(room->claims);
+    mem_free(room->demands);
     mem_free(room);
 }
 
@@ -174,33 +184,55 @@ static int64_t local_bytes(const struct series_partition *p, const json_t *confi
     return bytes >= 0 ? lower(bytes, sent_bytes(p)) : sent_bytes(p);
 }
 
+static void set_yielding(struct restore_room *room, const char *topic, bool yields)
+{
+    if (yields == (json_object_get(room->yielding, topic) != NULL))
+        return;
+    if (yields)
+        json_object_set_new(room->yielding, topic, json_true());
+    else
+        json_object_del(room->yielding, topic);
+    for (struct disk *disk = room->disks; disk < room->disks + room->disks_count; disk++) {
+        int64_t bytes = json_integer_value(json_object_get(disk->held, topic));
+        disk->yielded = bounded(disk->yielded + (yields ? bytes : -bytes));
+    }
+}
+
 void restore_room_claim(struct restore_room *room, const struct series *s, const char *name,
                         const json_t *configs, int16_t replication_factor)
 {
-    struct claim claim = {.topic = mem_strdup(name),
-                          .factor = (int32_t)lower(replication_factor, room->brokers_count)};
+    struct claim claim = {.topic = name,
+                          .factor = (int32_t)lower(bounded(replication_factor), room->brokers_count)};
     for (int32_t i = 0; i < s->partitions_count; i++) {
         int64_t bytes = local_bytes(&s->partitions[i], configs);
         claim.bytes += bytes;
         claim.largest = bytes > claim.largest ? bytes : claim.largest;
     }
-    if ((room->claims_count & (room->claims_count - 1)) == 0) // the room doubles at each power of two
-        room->claims = mem_realloc(room->claims, (2 * room->claims_count + 1) * sizeof *room->claims);
-    room->claims[room->claims_count++] = claim;
-    json_object_set_new(room->yielding, name, json_true()); // an interrupted restore has a part already
+    if (!room->demands)
+        room->demands = mem_calloc((size_t)room->brokers_count + 1, sizeof *room->demands);
+    struct demand *demand = &room->demands[claim.factor];
+    room->last.claim = claim;
+    room->last.most = room->most;
+    room->last.demand = *demand;
+    demand->bytes += claim.bytes;
+    if (!demand->tallest.topic || claim.largest > demand->tallest.largest)
+        demand->tallest = claim;
+    if (!room->most.topic || claim.bytes * claim.factor > room->most.bytes * room->most.factor)
+        room->most = claim;
+    set_yielding(room, name, true); // an interrupted restore has a part already
 }
 
 void restore_room_note_finished(struct restore_room *room, const char *name, const json_t *configs)
 {
     if (uploads(configs))
-        json_object_set_new(room->yielding, name, json_true());
+        set_yielding(room, name, true);
 }
 
 void restore_room_withdraw(struct restore_room *room)
 {
-    struct claim *last = &room->claims[--room->claims_count];
-    json_object_del(room->yielding, last->topic);
-    mem_free(last->topic);
+    room->demands[room->last.claim.factor] = room->last.demand;
+    room->most = room->last.most;
+    set_yielding(room, room->last.claim.topic, false);
 }
 
 // ---- the verdict
@@ -223,13 +255,10 @@ static struct figures figures_of(const struct restore_room *room)
     struct figures f = {arena_zalloc(&room->a->arena, count * sizeof *f.total),
                         arena_zalloc(&room->a->arena, count * sizeof *f.largest)};
     bool has_followers = false; // they may fill a disk a little further than a leader
-    for (size_t i = 0; i < room->claims_count; i++)
-        has_followers |= room->claims[i].factor > 1;
+    for (int32_t factor = 2; factor <= room->brokers_count; factor++)
+        has_followers |= room->demands[factor].tallest.topic != NULL;
     for (const struct disk *disk = room->disks; disk < room->disks + room->disks_count; disk++) {
-        int64_t bytes = disk->free - disk_left_by_copies((uint64_t)disk->size, has_followers);
-        for (void *it = json_object_iter(disk->held); it; it = json_object_iter_next(disk->held, it))
-            if (json_object_get(room->yielding, json_object_iter_key(it)))
-                bytes = lower(bytes + json_integer_value(json_object_iter_value(it)), DISK_BYTES_MAX);
+        int64_t bytes = disk->free + disk->yielded - disk_left_by_copies((uint64_t)disk->size, has_followers);
         f.total[disk->broker] = bounded(f.total[disk->broker] + bounded(bytes));
         f.largest[disk->broker] = bytes > f.largest[disk->broker] ? bytes : f.largest[disk->broker];
     }
@@ -243,8 +272,8 @@ static struct figures figures_of(const struct restore_room *room)
 static int check_brokers(const struct restore_room *room, const int64_t *total, int32_t skipped)
 {
     int64_t needed = 0, available = 0;
-    for (const struct claim *c = room->claims; c < room->claims + room->claims_count; c++)
-        needed += c->factor > skipped ? c->bytes * (c->factor - skipped) : 0;
+    for (int32_t factor = skipped + 1; factor <= room->brokers_count; factor++)
+        needed += room->demands[factor].bytes * (factor - skipped);
     for (int32_t i = skipped; i < room->brokers_count; i++)
         available = bounded(available + total[i]);
     if (needed <= available)
@@ -269,17 +298,15 @@ static int check_partition(const struct restore_room *room, const int64_t *large
 
 int restore_room_check(const struct restore_room *room)
 {
-    if (room->brokers_count == 0 || room->claims_count == 0)
+    if (room->brokers_count == 0 || !room->most.topic)
         return ADMIN_OK;
     struct figures f = figures_of(room);
-    const struct claim *most = room->claims;
+    const struct claim *most = &room->most;
     int status = ADMIN_OK;
     for (int32_t skipped = 0; status == ADMIN_OK && skipped < room->brokers_count; skipped++)
         status = check_brokers(room, f.total, skipped);
-    for (const struct claim *c = room->claims; c < room->claims + room->claims_count; c++) {
-        status = status != ADMIN_OK ? status : check_partition(room, f.largest, c);
-        most = c->bytes * c->factor > most->bytes * most->factor ? c : most;
-    }
+    for (int32_t factor = 1; status == ADMIN_OK && factor <= room->brokers_count; factor++)
+        status = check_partition(room, f.largest, &room->demands[factor].tallest);
     if (status != ADMIN_OK)
         (void)admin_refused(room->a,
                             "the topic %s takes the most, with %s for each replica. Add space%s, or name the "

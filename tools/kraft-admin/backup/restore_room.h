@@ -15,7 +15,7 @@ struct restore_room *restore_room_measure(struct admin *a);
 int32_t restore_room_brokers(const struct restore_room *room); // that run; 0 if not known
 void restore_room_free(struct restore_room *room);             // NULL is allowed
 
-// Adds a topic that is to be filled under `name`. `configs` has all that will apply to it.
+// Adds a topic that is to be filled under `name`, which is borrowed. `configs` has all that will apply to it.
 void restore_room_claim(struct restore_room *room, const struct series *s, const char *name,
                         const json_t *configs, int16_t replication_factor);
 // For a topic that was restored before, and whose local segments give way if it is tiered.

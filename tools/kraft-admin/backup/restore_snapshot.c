@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Restores a snapshot: checks all its topics, pauses retention, restores them, and then lets the users in.
+// Restores a snapshot: checks all its topics, restores them with their retention paused, and then lets the
+// users in.
 //
 // Nothing changes unless the files are there, and the cluster accepts every topic and has room for them. So a
 // restore into the wrong cluster revives no right, and leaves no topic in the way of a better attempt.
@@ -74,6 +75,7 @@ static int run_pass(const struct plan *p, enum restore_pass pass)
         int one = restore_topic(r, names_at(p->names, i), p->series[i]);
         status = one != ADMIN_OK ? one : status;
     }
+    status = restore_worse(status, restore_flush(r));
     for (size_t i = 0; i < json_array_size(r->rows); i++)
         json_object_set_new(json_array_get(r->rows, i), "snapshot",
                             json_string(snapshot_label(&p->snapshot.name).text));
@@ -254,7 +256,8 @@ static int check(struct plan *p)
     return status != ADMIN_OK ? status : by_room;
 }
 
-static int pause_cleanup(struct admin *a)
+// Nodes of 0.7.0 can pause only all topics.
+static int pause_cluster(struct admin *a)
 {
     int status =
         admin_report(a, configs_set(a, ADMIN_NEEDED, CONFIG_RESOURCE_BROKER, "", CLEANUP_PAUSED_KEY, "true"));
@@ -271,9 +274,14 @@ static int pause_cleanup(struct admin *a)
 static int carry_out(const struct plan *p)
 {
     struct admin *a = p->r->a;
-    int status = p->r->has_retention ? pause_cleanup(a) : ADMIN_OK;
+    p->r->holds_cleanup = p->r->has_retention && p->r->can_hold;
+    int status = p->r->has_retention && !p->r->can_hold ? pause_cluster(a) : ADMIN_OK;
     if (status != ADMIN_OK)
         return status;
+    if (p->r->holds_cleanup)
+        (void)admin_refused(
+            a, "retention and compaction are paused in the restored topics. Check them, then run "
+               "'kraft-admin cleanup resume'");
     status = run_pass(p, RESTORE_SNAPSHOT);
     if (status != ADMIN_OK && p->is_whole)
         (void)admin_refused(a,

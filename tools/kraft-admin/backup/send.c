@@ -21,6 +21,7 @@ struct sender {
     struct restore_run *run;
     struct admin *a;
     partition_id index;
+    enum restore_goal goal;
     const struct series_partition *stored;
     struct kclient_conn *conn;
     unsigned in_flight;
@@ -40,6 +41,7 @@ static int send_request(struct sender *s, struct slice batches)
         .log_end = s->sent,
         .log_start = s->stored->start,
         .timeout_ms = s->a->timeout_ms / 2 < WAIT_MS_MAX ? s->a->timeout_ms / 2 : WAIT_MS_MAX,
+        .defers_start = s->goal == RESTORE_STARTED,
         .batches.rope = &borrowed};
     int err = kclient_send(s->conn, KP_API_RESTORE_BATCHES, 0, &q, &s->a->err);
     rope_clear(&borrowed);
@@ -254,10 +256,11 @@ static int settle(struct sender *s)
 }
 
 // *reached rises to the end that the log had before the attempt.
-static int attempt(struct restore_run *run, partition_id index, bool settles, log_offset *reached)
+static int attempt(struct restore_run *run, partition_id index, enum restore_goal goal, log_offset *reached)
 {
     struct admin *a = run->a;
-    struct sender s = {.run = run, .a = a, .index = index, .stored = &run->series->partitions[index]};
+    struct sender s = {
+        .run = run, .a = a, .index = index, .goal = goal, .stored = &run->series->partitions[index]};
     broker_id leader = run->topic.partitions[index].leader;
     if (leader < 0)
         return err_set(&a->err, ERR_AGAIN, "it has no leader");
@@ -268,7 +271,7 @@ static int attempt(struct restore_run *run, partition_id index, bool settles, lo
     err = err != 0 ? err : send_files(&s);
     if (err == 0 && may_have_aborts(&s))
         err = send_aborts(&s, NULL);
-    if (err == 0 && settles)
+    if (err == 0 && goal != RESTORE_SENT)
         err = settle(&s);
     struct errmsg unused;
     while (s.in_flight > 0) // the connection serves other requests next
@@ -287,13 +290,13 @@ static bool waits_for_uploads(struct admin *a, int64_t *since_ms, int64_t *waiti
     return true;
 }
 
-int restore_send_partition(struct restore_run *run, partition_id index, bool settles)
+int restore_send_partition(struct restore_run *run, partition_id index, enum restore_goal goal)
 {
     struct admin *a = run->a;
     const struct series_file *known = run->damaged;
     int64_t since_ms = 0, waiting_since_ms = 0;
     for (log_offset reached = 0, before = 0; run->series->partitions[index].end > 0; before = reached) {
-        int err = attempt(run, index, settles, &reached);
+        int err = attempt(run, index, goal, &reached);
         if (err == 0)
             break;
         if (reached > before)

@@ -22,6 +22,7 @@
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/topics/configs.h"
+#include "core/protocol/kraft_tags.h"
 
 #define FACT_PATIENCE ADMIN_OPTIONAL_WITHIN(5000)
 #define BATCH_TOPICS 50 // whose answers from all brokers are in memory together
@@ -360,6 +361,15 @@ static void ask_for_configs(struct survey *s, struct kclient_calls *calls, int32
     add_call(s, calls, broker, KP_API_DESCRIBE_CONFIGS, arena_dup(calls->arena, &q, sizeof q));
 }
 
+// Unless such edits pause the cluster's cleanup, they release the topics that a restore holds.
+static bool names_pause(const struct config_edits *edits)
+{
+    for (size_t i = 0; edits->layer == CONFIG_SOURCE_DYNAMIC_CLUSTER && i < edits->count; i++)
+        if (slice_equal_str(edits->pairs[i].name, CLEANUP_PAUSED_KEY))
+            return true;
+    return false;
+}
+
 // Adds what the edits change on one broker. False if it does not tell.
 static bool compare_on(struct survey *s, const struct kclient_node_call *call,
                        const struct config_edits *edits, struct slice topic, struct cleanup_change *change)
@@ -368,16 +378,18 @@ static bool compare_on(struct survey *s, const struct kclient_node_call *call,
     if (admin_answer(s->a, call, &r) != 0)
         return false;
     struct strbuf settings = {0};
+    struct config_edits own = *edits;
     bool told = false;
     for (int32_t i = 0; i < r.results_count; i++) {
         if (r.results[i].resource_type == CONFIG_RESOURCE_TOPIC &&
             !slice_equal(r.results[i].resource_name, topic))
             continue;
         told |= r.results[i].resource_type == CONFIG_RESOURCE_TOPIC && r.results[i].error_code == KE_NONE;
+        own.lifts_hold |= names_pause(edits) && kp_tag_has(&r.results[i].unknown_tags, KP_TAG_CLEANUP_HELD);
         add_synonyms(&settings, &r.results[i]);
     }
     if (told)
-        cleanup_change_add(change, edits, (const struct config_synonym *)(void *)settings.data,
+        cleanup_change_add(change, &own, (const struct config_synonym *)(void *)settings.data,
                            settings.len / sizeof(struct config_synonym));
     strbuf_fini(&settings);
     return told;

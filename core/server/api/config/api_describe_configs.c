@@ -22,6 +22,7 @@
 #include "core/server/broker/broker.h"
 #include "core/server/partition/image_configs.h"
 #include "core/server/active/controller_node.h"
+#include "core/metadata/cleanup_hold.h"
 
 #define BROKERS_MAX 16 // broker and logger resources answered in one request; only three of them can differ
 
@@ -248,6 +249,9 @@ static void describe(struct describing *d, const asked_resource *r, described_re
         if (request_is_from_tool(d->rq) &&
             topic_follows_cluster(d->image, topic_id(image_topic_named(d->image, r->resource_name))))
             kp_tag_add_flag(&out->unknown_tags, KP_TAG_DEFAULT_FACTOR, &d->rq->arena);
+        if (request_is_from_tool(d->rq) &&
+            cleanup_hold_covers(d->image, topic_id(image_topic_named(d->image, r->resource_name))))
+            kp_tag_add_flag(&out->unknown_tags, KP_TAG_CLEANUP_HELD, &d->rq->arena);
         break;
     case CONFIG_RESOURCE_BROKER:
         describe_broker(d, r, out);

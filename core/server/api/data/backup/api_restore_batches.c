@@ -108,7 +108,10 @@ static void append(struct node_job *j)
     if (op->error != KE_NONE || in->batches.bytes.len > 0 || in->log_start == 0)
         return;
     (void)partition_mirror_follow_start(op->partition, op->epoch, in->log_start);
-    if (partition_note_log_start(op->partition) != 0 || partition_persist_log_start(op->partition) != KE_NONE)
+    // The checkpoint lists all logs of the directory, so one for each restored partition would cost their
+    // square.
+    if (partition_note_log_start(op->partition) != 0 ||
+        (!in->defers_start && partition_persist_log_start(op->partition) != KE_NONE))
         op->error = KE_KAFKA_STORAGE_ERROR;
 }
 
@@ -121,7 +124,7 @@ static bool is_settled(struct restore_op *op, const struct partition_snapshot *l
         status.high_watermark < op->in->log_end)
         return false;
     if (op->in->batches.bytes.len == 0)
-        return log->low_watermark >= log->log_start;
+        return op->in->defers_start || log->low_watermark >= log->log_start;
     return write_behind_congestion(op->partition, true) == 0;
 }
 

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads and writes the sections hold and held/TOPIC-ID.
+#include "core/metadata/cleanup_hold.h"
+
+#include <inttypes.h>
+
+#include "core/metadata/private_state.h"
+
+#define HOLD SLICE_LIT("hold")
+
+static struct private_section section_of(struct uuid topic)
+{
+    return partition_section(PRIVATE_HELD, topic, -1);
+}
+
+bool cleanup_hold_covers(const struct image *image, struct uuid topic)
+{
+    struct slice hold = private_state_get(image, PRIVATE_HOLD, HOLD);
+    return hold.len > 0 && slice_equal(hold, private_section_get(image, section_of(topic), HOLD));
+}
+
+void cleanup_hold_add(struct record_list *records, const struct image *image, struct uuid topic)
+{
+    if (cleanup_hold_covers(image, topic))
+        return;
+    struct slice hold = arena_dup_slice(records->arena, private_state_get(image, PRIVATE_HOLD, HOLD));
+    if (hold.len == 0) {
+        hold = slice_str(arena_printf(records->arena, "%" PRId64, image_offset(image)));
+        private_state_set(records, PRIVATE_HOLD, HOLD, hold);
+    }
+    private_section_set(records, section_of(topic), HOLD, hold);
+}
+
+void cleanup_hold_lift(struct record_list *records, const struct image *image)
+{
+    private_state_clear(records, image, PRIVATE_HOLD);
+}
