@@ -278,7 +278,8 @@ const struct admin_verb backup_verbs[] = {
       .purpose = "restore the cluster or single topics from a backup",
       .options = restore_options,
       .flags = ADMIN_CHANGES | ADMIN_TABLES | ADMIN_OFFLINE,
-      .details = "With --at, it restores that snapshot, and pauses retention until 'kraft-admin cleanup "
+      .details = "With --at, it restores that snapshot, and pauses the retention of its topics until "
+                 "'kraft-admin cleanup "
                  "resume'. Users, ACLs and quotas come with it unless topics are named. Without --at, it "
                  "restores all records that the location has, also deleted ones. A topic is read-only until "
                  "it is complete. If the command is interrupted, run it again. It first checks that the "

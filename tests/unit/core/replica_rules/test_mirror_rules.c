@@ -65,6 +65,51 @@ static void a_new_leader_must_have_the_last_batch(void **state)
     assert_non_null(strstr(s.why.text, "diverged"));
 }
 
+// The copy's last batch has the epoch 2. The source lacks that epoch, and its epoch 1 ends at `end`.
+static enum mirror_step tell_lacked_epoch(struct mirror_position *at, log_offset end)
+{
+    struct errmsg why;
+    *at = copy(false);
+    at->last_epoch = 2;
+    const struct mirror_response r = {.diverging = true, .diverging_end = end, .high_watermark = 100};
+    return mirror_on_fetch(at, &r, NOW, &why).step;
+}
+
+static enum mirror_step send_batch(struct mirror_position *at, log_offset base, leader_epoch epoch)
+{
+    struct answer s;
+    ANSWER(&s, base)->high_watermark = base + 3;
+    batch_set_leader_epoch(s.batches[0], epoch);
+    struct mirror_move move = mirror_on_fetch(at, &s.response, NOW, &s.why);
+    if (move.step == MIRROR_STEP_APPEND)
+        mirror_appended(at, &move, NOW);
+    return move.step;
+}
+
+static void a_source_may_lack_an_epoch_that_compaction_has_emptied(void **state)
+{
+    struct mirror_position at;
+    assert_int_equal(tell_lacked_epoch(&at, 10), MIRROR_STEP_FETCH);
+    assert_int_equal(at.last_epoch, -1);
+    assert_int_equal(send_batch(&at, 10, 3), MIRROR_STEP_APPEND);
+    assert_true(mirror_is_caught_up(&at));
+    assert_int_equal(at.last_epoch, 3);
+
+    (void)tell_lacked_epoch(&at, 20);
+    mirror_on_leader(&at, 4);
+    assert_int_equal(at.last_epoch, 2);
+}
+
+static void a_source_that_has_lost_the_last_epoch_has_diverged(void **state)
+{
+    struct mirror_position at;
+    assert_int_equal(tell_lacked_epoch(&at, 9), MIRROR_STEP_STOP);
+    (void)tell_lacked_epoch(&at, 20);
+    assert_int_equal(send_batch(&at, 12, 1), MIRROR_STEP_STOP);
+    (void)tell_lacked_epoch(&at, 20);
+    assert_int_equal(send_batch(&at, 8, 3), MIRROR_STEP_STOP);
+}
+
 static void an_empty_copy_that_ends_inside_the_first_batch_begins_again(void **state)
 {
     struct answer s;
@@ -267,6 +312,8 @@ TEST_GROUP("mirror_rules")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_new_leader_must_have_the_last_batch),
+        cmocka_unit_test(a_source_may_lack_an_epoch_that_compaction_has_emptied),
+        cmocka_unit_test(a_source_that_has_lost_the_last_epoch_has_diverged),
         cmocka_unit_test(an_empty_copy_that_ends_inside_the_first_batch_begins_again),
         cmocka_unit_test(a_copy_that_began_at_a_lost_trim_begins_again_until_it_has_had_records),
         cmocka_unit_test(damaged_batches_are_not_appended),

@@ -1,0 +1,143 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A restore of many topics, what it leaves alone, and a store that limits its connections."""
+import json
+import subprocess
+import threading
+
+import committed
+import kraft
+import monitoring
+import pytest
+import releases
+import replicated
+import sites
+import wire
+from backups import Backup, filled, in_bucket, records, trim
+from s3_mock import S3Mock
+
+TOPICS = [f't{number:02}' for number in range(20)]
+SETTINGS = sites.SINGLE | {'kraft.log.retention.clock.wait.ms': 0}
+
+
+@pytest.fixture(scope='module')
+def many(tmp_path_factory):
+    """Each topic starts inside a batch. It has two groups of its own, and one that reads all topics."""
+    with kraft.Cluster() as cluster:
+        site = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+        for topic in TOPICS:
+            site.create_topic(topic, [[1]], {'retention.ms': 10**13})
+            site.produce(topic, wire.batch([b'trimmed', topic.encode()]))
+            trim(site, topic, 1)
+            for group, offset in ('all', 2), (f'{topic}-a', 1), (f'{topic}-b', 2):
+                monitoring.commit(site.nodes, group, topic, offset)
+        location = tmp_path_factory.mktemp('many') / 'backup'
+        Backup(site, location).run('create')
+    return location
+
+
+def results(rows):
+    return {row['topic']: row['result'] for row in rows}
+
+
+def assert_restored(site, topics=TOPICS):
+    for topic in topics:
+        assert site.offset(topic, sites.EARLIEST) == 1
+        assert [site.committed(group, topic) for group in ('all', f'{topic}-a', f'{topic}-b')] == [2, 1, 2]
+    assert records(site, topics[-1]) == [(1, topics[-1])]
+
+
+@pytest.mark.parametrize('options', [('--at', 'newest'), ()])
+def test_many_topics_are_created_together_and_keep_their_starts_through_a_crash(many, cluster, options):
+    node = cluster.single(extra=dict(sites.SINGLE))
+    site = sites.Site([node])
+    backup = Backup(site, many)
+    assert results(backup.run('restore', *options, '--skip-group', 't07-*')) == dict.fromkeys(TOPICS, 'restored')
+    batches = committed.batches(replicated.log_bytes(node.data, '__cluster_metadata'))
+    assert any(all(topic.encode() in batch for topic in TOPICS) for batch in batches)
+    assert results(backup.run('restore', *options)) == dict.fromkeys(TOPICS, 'restored before')
+    assert backup.said.count('t07 was restored before') == 2
+    node.kill()
+    node.start()
+    sites.until('the logs', lambda: all(site.offset(topic) >= 2 for topic in TOPICS))
+    assert_restored(site, [topic for topic in TOPICS if options or topic != 't07'])
+    assert site.try_to_write(TOPICS[0]) == wire.NONE
+
+
+def test_a_topic_that_fails_holds_up_no_other_of_its_wave(many, cluster):
+    site = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+    backup = Backup(site, many)
+    site.create_topic('t03', [[1]])
+    file, = many.glob('t05/*/*/*.log')
+    intact = file.read_bytes()
+    try:
+        file.write_bytes(bytes(len(intact)))
+        assert results(backup.run('restore', status=1)) == dict.fromkeys(TOPICS, 'restored') | {'t03': 'refused', 't05': 'unfinished'}
+    finally:
+        file.write_bytes(intact)
+    site.admin('topics', 'delete', 't03')
+    assert results(backup.run('restore')) == dict.fromkeys(TOPICS, 'restored before') | {'t03': 'restored', 't05': 'restored'}
+    assert_restored(site)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize('options', [('--at', 'newest'), ()])
+def test_the_last_release_takes_the_topics_one_by_one(many, cluster, options):
+    node, tools = cluster.add(1, extra=dict(sites.SINGLE)), releases.release_tools('0.7.0')
+    subprocess.run([tools / 'kraft-format', '-c', node.config, '-t', cluster.cluster_id, '--standalone'], check=True, capture_output=True)
+    node.program = tools / 'kraft-server'
+    site = sites.Site([node.start()])
+    backup = Backup(site, many)
+    assert results(backup.run('restore', *options)) == dict.fromkeys(TOPICS, 'restored')
+    assert ('paused in the whole cluster' in backup.said) == bool(options)
+    assert_restored(site)
+
+
+def test_retention_rests_only_in_the_restored_topic_until_it_is_resumed(cluster, tmp_path):
+    site = sites.Site([cluster.single(extra=dict(SETTINGS))])
+    backup = Backup(site, tmp_path / 'backup')
+    filled(site, 'orders', configs={'retention.ms': -1})
+    site.produce('orders', wire.batch([b'a', b'b']))  # years old
+    backup.create('orders')
+
+    def await_retention_of_another(topic):
+        filled(site, topic, configs={'retention.ms': 1000})
+        site.produce(topic, wire.batch([b'c']))
+        sites.until('retention', lambda: site.offset(topic, sites.EARLIEST) == 1)
+
+    for number in range(2):
+        copy = backup.restore('orders', '--at', 'newest', '-c', 'retention.ms=1000')
+        site.admin('configs', 'alter', '--all-brokers', '--set', f'log.cleaner.backoff.ms={1000 + number}')
+        await_retention_of_another(f'other{number}')
+        assert records(site, copy) == [(0, 'a'), (1, 'b')]
+        sites.until('the reminder', lambda: 'cleanup resume' in site.admin('health', check=False).stdout)
+        preview = json.loads(site.admin('cleanup', 'resume', '--dry-run', '-o', 'json').stdout)
+        assert [copy in json.dumps(item) for item in preview['destroys']] == [True]
+        site.admin('cleanup', 'resume')
+        sites.until('retention', lambda copy=copy: site.offset(copy, sites.EARLIEST) == 2)
+        sites.until('no reminder', lambda: 'cleanup resume' not in site.admin('health', check=False).stdout)
+
+
+def test_a_restore_keeps_to_the_connections_that_the_store_takes(cluster, tmp_path):
+    files, places, lock = 40, set(), threading.Lock()
+    site = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+    site.create_topic('wide', [[1]] * files)
+    site.admin('produce', 'wide', '-f', 'json', input=''.join(f'{{"partition": {i}, "value": "{i}"}}\n' for i in range(files)))
+    refused = []
+
+    def limit(handler):
+        with lock:
+            places.difference_update([each for each in places if each.fileno() < 0])
+            if len(places) < 4:
+                places.add(handler.connection)
+            if handler.connection in places:
+                return None
+        refused.append(handler.path)
+        return 503, b'<Error><Code>SlowDown</Code></Error>', {'Connection': 'close'}
+
+    with S3Mock() as s3:
+        backup = Backup(site, *in_bucket(s3, tmp_path))
+        backup.create('wide')
+        s3.delay = 0.1
+        s3.intercept(limit, method='GET', pattern=r'\.log')
+        assert sorted(map(int, site.values(backup.restore_at('wide')))) == list(range(files))
+    assert len(refused) < 2 * files
