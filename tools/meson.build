@@ -119,7 +119,7 @@ admin_sources = files(
   'kraft-admin/backup/patient_store.c', 'kraft-admin/backup/positions.c', 'kraft-admin/backup/restore.c',
   'kraft-admin/backup/read_ahead.c', 'kraft-admin/backup/restore_files.c',
   'kraft-admin/backup/restore_brokers.c', 'kraft-admin/backup/restore_configs.c',
-  'kraft-admin/backup/restore_controller.c',
+  'kraft-admin/backup/restore_controller.c', 'kraft-admin/backup/send_together.c',
   'kraft-admin/backup/restore_room.c', 'kraft-admin/backup/restore_tier.c',
   'kraft-admin/backup/restore_snapshot.c', 'kraft-admin/backup/restore_topic.c', 'kraft-admin/backup/run_note.c',
   'kraft-admin/backup/send.c', 'kraft-admin/backup/series.c', 'kraft-admin/backup/series_manifest.c',

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A restore of many topics, what it leaves alone, and a store that limits its connections."""
 import json
-import subprocess
 import threading
 
 import committed
@@ -82,9 +81,9 @@ def test_a_topic_that_fails_holds_up_no_other_of_its_wave(many, cluster):
 @pytest.mark.slow
 @pytest.mark.parametrize('options', [('--at', 'newest'), ()])
 def test_the_last_release_takes_the_topics_one_by_one(many, cluster, options):
-    node, tools = cluster.add(1, extra=dict(sites.SINGLE)), releases.release_tools('0.7.0')
-    subprocess.run([tools / 'kraft-format', '-c', node.config, '-t', cluster.cluster_id, '--standalone'], check=True, capture_output=True)
-    node.program = tools / 'kraft-server'
+    node = cluster.add(1, extra=dict(sites.SINGLE))
+    node.format(cluster.cluster_id, '--standalone')
+    node.program = releases.release_tools('0.7.0') / 'kraft-server'
     site = sites.Site([node.start()])
     backup = Backup(site, many)
     assert results(backup.run('restore', *options)) == dict.fromkeys(TOPICS, 'restored')

@@ -20,9 +20,11 @@ def test_a_mirror_and_a_backup_go_on_after_compaction_and_a_new_disk(cluster, tm
     sites.until('both brokers', lambda: len(kraft.live_brokers(first.port)) == 2)
     source = sites.Site([first, second])
     source.create_topic('stock', [[2, 1]], {'cleanup.policy': 'compact', 'segment.ms': 200, 'min.cleanable.dirty.ratio': 0.01})
+    plain = tmp_path / 'plain.properties'
+    plain.write_text('enable.idempotence=false\n')  # compaction would keep a producer's last batch, and with it the epoch
 
     def write(key, value):
-        source.admin('produce', 'stock', '--key-separator', '=', input=f'{key}={value}\n')
+        source.admin('produce', 'stock', '--key-separator', '=', '-F', plain, input=f'{key}={value}\n')
 
     def lead_anew(wipes=False):
         second.stop()

@@ -3,6 +3,7 @@
 #ifndef KRAFT_TOOLS_ADMIN_BACKUP_RESTORE_H
 #define KRAFT_TOOLS_ADMIN_BACKUP_RESTORE_H
 
+#include "core/protocol/gen/restore_batches_request.h"
 #include "tools/kraft-admin/backup/backup.h"
 #include "tools/kraft-admin/backup/read_ahead.h"
 #include "tools/kraft-admin/backup/restore_files.h"
@@ -89,6 +90,12 @@ enum restore_goal {
     RESTORE_STARTED, // it is committed, and starts where the backup does
     RESTORE_SETTLED, // that start is durable, and the followers have it
 };
+#define RESTORE_REQUEST_BYTES (1 << 20) // unless one batch is larger
+// It has no batches yet.
+struct kp_restore_batches_request restore_request_of(const struct restore_run *run, partition_id index,
+                                                     enum restore_goal goal, log_offset log_end);
+// The aborts of a snapshot's open transactions follow its end.
+bool restore_may_have_aborts(const struct restore_run *run, partition_id index);
 #define RESTORE_DAMAGED (-1) // as an exit code: `damaged` is a new file of a snapshot, and a->err says why
 int restore_send_partition(struct restore_run *run, partition_id index, enum restore_goal goal);
 bool restore_has_ended_at(struct restore_run *run, partition_id index); // as far as its leader knows

@@ -5,6 +5,7 @@
 #include "tools/kraft-admin/session/waiting.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/topics/topics.h"
+#include "tools/kraft-admin/backup/send_together.h"
 
 // ---- looks. Each sets `awaited` for the jobs that are not there yet, and returns 0 or an ERR_ code.
 
@@ -204,50 +205,66 @@ static int send_partition(struct restore_job *j, partition_id index, enum restor
     return status;
 }
 
-static int send_batches(struct restore_job *j)
+// If the cluster is gone, the other topics must not each wait for it.
+static void fail_job(const struct restore_jobs *jobs, struct restore_job *j, int status)
+{
+    j->status = status;
+    int err = restore_jobs_where(jobs, NULL).count > 0 ? kclient_refresh(j->a->client, &j->a->err) : 0;
+    if (err != 0)
+        restore_jobs_fail(jobs, admin_failed(j->a, err));
+}
+
+static void run_queue(const struct restore_jobs *jobs, struct send_queue *q)
+{
+    send_together_run(q);
+    for (const struct queued_partition *p = q->at; p < q->at + q->count; p++) {
+        if (p->state == QUEUED_REACHED || p->job->status != ADMIN_OK)
+            continue;
+        int status = send_partition(p->job, p->index, q->goal);
+        progress_clear(&p->job->run.progress);
+        if (status != ADMIN_OK)
+            fail_job(jobs, p->job, status);
+    }
+    q->count = 0;
+}
+
+static void begin_job(const struct restore_jobs *jobs, struct restore_job *j)
 {
     struct restore_run *run = &j->run;
-    const struct series *s = run->series;
-    int status = prepare_topic(j);
     run->progress = progress_begin();
-    run->counts.partitions_total = s->partitions_count;
-    for (partition_id i = 0; i < s->partitions_count; i++)
-        run->counts.bytes_total += series_partition_bytes(&s->partitions[i]);
-    for (partition_id i = 0; status == ADMIN_OK && i < s->partitions_count; i++) {
-        status = send_partition(j, i, RESTORE_SENT);
-        run->counts.bytes += series_partition_bytes(&s->partitions[i]);
-        run->counts.partitions++;
-    }
-    progress_clear(&run->progress);
-    return status;
+    run->counts.partitions_total = run->series->partitions_count;
+    for (partition_id i = 0; i < run->series->partitions_count; i++)
+        run->counts.bytes_total += series_partition_bytes(&run->series->partitions[i]);
+    int status = prepare_topic(j);
+    if (status != ADMIN_OK)
+        fail_job(jobs, j, status);
 }
 
-static int reach(struct restore_job *j, enum restore_goal goal)
+static void queue_job(const struct restore_jobs *jobs, struct restore_job *j, struct send_queue *q)
 {
-    const struct series *s = j->run.series;
-    if (goal == RESTORE_SENT)
-        return send_batches(j);
-    int status = ADMIN_OK;
-    for (partition_id i = 0; status == ADMIN_OK && i < s->partitions_count; i++)
-        if (goal == RESTORE_SETTLED || s->partitions[i].start > 0)
-            status = send_partition(j, i, goal);
-    progress_clear(&j->run.progress);
-    return status;
+    struct restore_run *run = &j->run;
+    if (q->goal == RESTORE_SENT && j->status == ADMIN_OK)
+        begin_job(jobs, j);
+    for (partition_id i = 0; j->status == ADMIN_OK && i < run->series->partitions_count; i++) {
+        const struct series_partition *stored = &run->series->partitions[i];
+        if ((q->goal == RESTORE_STARTED ? stored->start : stored->end) > 0 && !send_together_add(q, j, i))
+            run_queue(jobs, q);
+        if (q->goal == RESTORE_SENT) {
+            run->counts.bytes += series_partition_bytes(stored);
+            run->counts.partitions++;
+        }
+    }
 }
 
-// All topics reach one goal before any goes for the next. So they wait for the followers and the disks
-// together. If the cluster is gone, the other topics must not each wait for it.
+// All topics reach one goal before any goes for the next, so they wait for the followers and the disks
+// together.
 void restore_brokers_fill(const struct restore_jobs *jobs)
 {
     wait_for(jobs, look_for_leaders);
-    for (enum restore_goal goal = RESTORE_SENT; goal <= RESTORE_SETTLED; goal++) {
-        for (size_t i = 0; i < jobs->count; i++) {
-            struct restore_job *j = jobs->at[i];
-            if (j->status != ADMIN_OK || (j->status = reach(j, goal)) == ADMIN_OK || jobs->count == 1)
-                continue;
-            int err = kclient_refresh(j->a->client, &j->a->err);
-            if (err != 0)
-                restore_jobs_fail(jobs, admin_failed(j->a, err));
-        }
+    for (enum restore_goal goal = RESTORE_SENT; jobs->count > 0 && goal <= RESTORE_SETTLED; goal++) {
+        struct send_queue q = {.a = jobs->at[0]->a, .goal = goal};
+        for (size_t i = 0; i < jobs->count; i++)
+            queue_job(jobs, jobs->at[i], &q);
+        run_queue(jobs, &q);
     }
 }

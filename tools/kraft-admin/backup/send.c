@@ -9,7 +9,6 @@
 #include "tools/kraft-admin/backup/restore.h"
 #include "tools/kraft-admin/text/units.h"
 
-#define REQUEST_BYTES (1 << 20) // unless one batch is larger
 #define IN_FLIGHT_MAX 2
 #define GATHERED_FILE_BYTES (64 << 10) // files below this size share a request
 #define ROOM_PAUSE_MS 500              // before another attempt at a full disk, which may read files again
@@ -30,19 +29,25 @@ struct sender {
     struct strbuf gathered;                      // whole small files that are yet to be sent
 };
 
+struct kp_restore_batches_request restore_request_of(const struct restore_run *run, partition_id index,
+                                                     enum restore_goal goal, log_offset log_end)
+{
+    return (struct kp_restore_batches_request){
+        .topic_id = run->topic.id,
+        .partition_index = index,
+        .log_end = log_end,
+        .log_start = run->series->partitions[index].start,
+        .timeout_ms = run->a->timeout_ms / 2 < WAIT_MS_MAX ? run->a->timeout_ms / 2 : WAIT_MS_MAX,
+        .defers_start = goal == RESTORE_STARTED};
+}
+
 static int send_request(struct sender *s, struct slice batches)
 {
     struct rope borrowed; // saves a copy
     rope_init(&borrowed);
     rope_add_static(&borrowed, batches);
-    struct kp_restore_batches_request q = {
-        .topic_id = s->run->topic.id,
-        .partition_index = s->index,
-        .log_end = s->sent,
-        .log_start = s->stored->start,
-        .timeout_ms = s->a->timeout_ms / 2 < WAIT_MS_MAX ? s->a->timeout_ms / 2 : WAIT_MS_MAX,
-        .defers_start = s->goal == RESTORE_STARTED,
-        .batches.rope = &borrowed};
+    struct kp_restore_batches_request q = restore_request_of(s->run, s->index, s->goal, s->sent);
+    q.batches.rope = &borrowed;
     int err = kclient_send(s->conn, KP_API_RESTORE_BATCHES, 0, &q, &s->a->err);
     rope_clear(&borrowed);
     s->in_flight += err == 0;
@@ -82,10 +87,9 @@ static int call(struct sender *s)
     return err != 0 ? err : receive_until(s, 0);
 }
 
-// The aborts of a snapshot's open transactions follow its end.
-static bool may_have_aborts(const struct sender *s)
+bool restore_may_have_aborts(const struct restore_run *run, partition_id index)
 {
-    return s->run->is_snapshot && (s->stored->open_count > 0 || s->run->lacks_records);
+    return run->is_snapshot && (run->series->partitions[index].open_count > 0 || run->lacks_records);
 }
 
 static int find_log_end(struct sender *s)
@@ -96,7 +100,7 @@ static int find_log_end(struct sender *s)
         return err != 0 ? err
                         : err_set(&s->a->err, ERR_INVALID, "the leader does not tell where its log ends");
     s->sent = s->response.log_end;
-    if (s->sent < 0 || (s->sent > s->stored->end && !may_have_aborts(s)))
+    if (s->sent < 0 || (s->sent > s->stored->end && !restore_may_have_aborts(s->run, s->index)))
         return err_set(
             &s->a->err, ERR_INVALID,
             "its log ends at offset %lld, beyond this backup. Delete the topic, and restore it anew",
@@ -114,7 +118,7 @@ static int send_file(struct sender *s, struct slice bytes)
     while (err == 0 && it.rest.len > 0) {
         struct slice batches = slice_of(it.rest.data, 0);
         log_offset end = s->sent;
-        while (batches.len < REQUEST_BYTES && batch_iter_next(&it)) {
+        while (batches.len < RESTORE_REQUEST_BYTES && batch_iter_next(&it)) {
             if (batches.len == 0 && batch_next_offset(it.batch) <= from) {
                 batches.data = it.rest.data;
             } else {
@@ -180,7 +184,7 @@ static int send_or_gather(struct sender *s, const struct series_file *file, stru
 {
     if (may_gather(s, file, bytes)) {
         strbuf_add(&s->gathered, bytes.data, bytes.len);
-        return s->gathered.len + GATHERED_FILE_BYTES < REQUEST_BYTES ? 0 : send_gathered(s);
+        return s->gathered.len + GATHERED_FILE_BYTES < RESTORE_REQUEST_BYTES ? 0 : send_gathered(s);
     }
     int err = send_gathered(s);
     return err != 0 ? err : send_file(s, bytes);
@@ -269,7 +273,7 @@ static int attempt(struct restore_run *run, partition_id index, enum restore_goa
     if (err == 0 && s.sent > *reached)
         *reached = s.sent;
     err = err != 0 ? err : send_files(&s);
-    if (err == 0 && may_have_aborts(&s))
+    if (err == 0 && restore_may_have_aborts(run, index))
         err = send_aborts(&s, NULL);
     if (err == 0 && goal != RESTORE_SENT)
         err = settle(&s);
