@@ -10,6 +10,7 @@
 //   keeper BROKER = EPOCH [stopped]      the broker's registration at the event
 //   worth BROKER = BYTES LIFE-MS         of that keeper's logs; told once half of DELETIONS_MAX is reached
 //   follows = cluster                    nobody had named the deleted topic's factor
+//   cleanup = held                       core/metadata/cleanup_hold.h covered the deleted topic
 //   new = TOPIC-ID NAME                  the topic that the undo has created
 //   gone = REASON                        the event is EVENT_GONE, or its undo will end so
 #ifndef KRAFT_CONTROLLER_KEPT_TOPIC_H
@@ -20,6 +21,7 @@
 
 #define KEPT_PARTITIONS_OF_DETAIL 64
 #define KEPT_FOLLOWS_KEY SLICE_LIT("follows")
+#define KEPT_CLEANUP_KEY SLICE_LIT("cleanup")
 #define KEPT_NEW_KEY SLICE_LIT("new")
 #define KEPT_GONE_KEY SLICE_LIT("gone")
 // The only detail of a keeper's ReportHistory. Its value is the state in which the broker has seen the event.

@@ -11,6 +11,7 @@
 #include "core/metadata/undo/undo_rule.h"
 #include "core/protocol/gen/report_history_request.h"
 #include "core/security/authorize.h"
+#include "core/metadata/cleanup_hold.h"
 
 #define IDLE_GROUPS_MAX 1000
 #define RECORDS_OF_BARE_EVENT 3
@@ -95,6 +96,8 @@ static const char *store_details(struct controller *c, const struct event *e, co
                          slice_str(arena_printf(c->arena, "%lld", (long long)origin.event)));
     if (topic_follows_cluster(c->image, topic_id(t)))
         event_set_detail(records, e->id, KEPT_FOLLOWS_KEY, SLICE_LIT("cluster"));
+    if (cleanup_hold_covers(c->image, topic_id(t)))
+        event_set_detail(records, e->id, KEPT_CLEANUP_KEY, SLICE_LIT("held"));
     topic_deleted_store_configs(c->image, e, records);
     positions_include_share_groups(records, c->image, e, e->time);
     bool fits = kept_partitions_store(records, c->image, e->id, partitions, count);

@@ -14,6 +14,7 @@
 #include "core/protocol/gen/report_history_request.h"
 #include "core/security/authorize.h"
 #include "core/security/topic_readers.h"
+#include "core/metadata/cleanup_hold.h"
 
 #define MISSING_NAMED_MAX 10 // partitions in one text
 #define DELETION_BY_NAME 5   // a version of DeleteTopics
@@ -276,6 +277,9 @@ struct refusal topic_undo_begin(struct controller *c, const struct event *e, con
     char text[UUID_TEXT_BYTES];
     uuid_format(id, text);
     topic_origin_store(records, id, origin);
+    if (cleanup_hold_covers(c->image, e->topic_id) ||
+        !slice_is_null(event_detail(c->image, e->id, KEPT_CLEANUP_KEY)))
+        cleanup_hold_add(records, c->image, id);
     event_set_detail(records, e->id, KEPT_NEW_KEY,
                      slice_str(arena_printf(c->arena, "%s %.*s", text, SLICE_ARG(name))));
     event_set_state(records, *e, EVENT_UNDOING);

@@ -91,29 +91,45 @@ def test_the_last_release_takes_the_topics_one_by_one(many, cluster, options):
     assert_restored(site)
 
 
-def test_retention_rests_only_in_the_restored_topic_until_it_is_resumed(cluster, tmp_path):
+@pytest.fixture
+def aged(cluster, tmp_path):
+    """A backup of the topic `orders`, whose records are years old."""
     site = sites.Site([cluster.single(extra=dict(SETTINGS))])
     backup = Backup(site, tmp_path / 'backup')
     filled(site, 'orders', configs={'retention.ms': -1})
-    site.produce('orders', wire.batch([b'a', b'b']))  # years old
+    site.produce('orders', wire.batch([b'a', b'b']))
     backup.create('orders')
+    return backup
 
-    def await_retention_of_another(topic):
-        filled(site, topic, configs={'retention.ms': 1000})
-        site.produce(topic, wire.batch([b'c']))
-        sites.until('retention', lambda: site.offset(topic, sites.EARLIEST) == 1)
 
+def assert_held_until_resumed(site, topic):
+    filled(site, f'{topic}-other', configs={'retention.ms': 1000})
+    site.produce(f'{topic}-other', wire.batch([b'c']))
+    sites.until('the retention of another topic', lambda: site.offset(f'{topic}-other', sites.EARLIEST) == 1)
+    assert records(site, topic) == [(0, 'a'), (1, 'b')]
+    preview = json.loads(site.admin('cleanup', 'resume', '--dry-run', '-o', 'json').stdout)
+    assert [topic in json.dumps(item) for item in preview['destroys']] == [True]
+    site.admin('cleanup', 'resume')
+    sites.until('retention', lambda: site.offset(topic, sites.EARLIEST) == 2)
+
+
+def test_retention_rests_only_in_the_restored_topic_until_it_is_resumed(aged):
     for number in range(2):
-        copy = backup.restore('orders', '--at', 'newest', '-c', 'retention.ms=1000')
-        site.admin('configs', 'alter', '--all-brokers', '--set', f'log.cleaner.backoff.ms={1000 + number}')
-        await_retention_of_another(f'other{number}')
-        assert records(site, copy) == [(0, 'a'), (1, 'b')]
-        sites.until('the reminder', lambda: 'cleanup resume' in site.admin('health', check=False).stdout)
-        preview = json.loads(site.admin('cleanup', 'resume', '--dry-run', '-o', 'json').stdout)
-        assert [copy in json.dumps(item) for item in preview['destroys']] == [True]
-        site.admin('cleanup', 'resume')
-        sites.until('retention', lambda copy=copy: site.offset(copy, sites.EARLIEST) == 2)
-        sites.until('no reminder', lambda: 'cleanup resume' not in site.admin('health', check=False).stdout)
+        copy = aged.restore('orders', '--at', 'newest', '-c', 'retention.ms=1000')
+        aged.site.admin('configs', 'alter', '--all-brokers', '--set', f'log.cleaner.backoff.ms={1000 + number}')
+        assert_held_until_resumed(aged.site, copy)
+
+
+@pytest.mark.slow
+def test_the_pause_outlasts_a_restart_and_an_undone_deletion_and_health_tells_of_it(aged):
+    site, copy = aged.site, aged.restore('orders', '--at', 'newest', '-c', 'retention.ms=1000')
+    site[1].stop()
+    site[1].start()
+    sites.until('the reminder', lambda: 'cleanup resume' in site.admin('health', check=False).stdout)
+    site.admin('topics', 'delete', copy)
+    site.admin('undo', next(line.split()[0] for line in site.admin('history', '--wide').stdout.splitlines() if copy in line and 'delet' in line))
+    assert_held_until_resumed(site, copy)
+    sites.until('no reminder', lambda: 'cleanup resume' not in site.admin('health', check=False).stdout)
 
 
 def test_a_restore_keeps_to_the_connections_that_the_store_takes(cluster, tmp_path):

@@ -279,11 +279,10 @@ const struct admin_verb backup_verbs[] = {
       .options = restore_options,
       .flags = ADMIN_CHANGES | ADMIN_TABLES | ADMIN_OFFLINE,
       .details = "With --at, it restores that snapshot, and pauses the retention of its topics until "
-                 "'kraft-admin cleanup "
-                 "resume'. Users, ACLs and quotas come with it unless topics are named. Without --at, it "
-                 "restores all records that the location has, also deleted ones. A topic is read-only until "
-                 "it is complete. If the command is interrupted, run it again. It first checks that the "
-                 "files are there and fit on the disks, also in a dry run.",
+                 "'kraft-admin cleanup resume'. Users, ACLs and quotas come with it unless topics are named. "
+                 "Without --at, it restores all records that the location has, also deleted ones. A topic is "
+                 "read-only until it is complete. If the command is interrupted, run it again. It first "
+                 "checks that the files are there and fit on the disks, also in a dry run.",
       .example =
           "kraft-admin backup restore /backup --at newest\n"
           "kraft-admin backup restore /backup orders --at 2h --as orders-old --config retention.ms=-1"},
