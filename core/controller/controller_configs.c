@@ -19,6 +19,7 @@
 #include "core/protocol/kraft_tags.h"
 #include "core/metadata/cleanup_hold.h"
 #include "core/config/check.h"
+#include "core/config/cleanup_pause.h"
 
 enum operation { OP_SET = 0, OP_DELETE = 1, OP_APPEND = 2, OP_SUBTRACT = 3 };
 

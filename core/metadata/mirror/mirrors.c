@@ -22,6 +22,7 @@
 #include "core/metadata/mirror/mirror_old_rows.h"
 #include "core/metadata/mirror/mirror_switches.h"
 #include "core/metadata/release.h"
+#include "core/metadata/backup_restores.h"
 
 #define ROW SLICE_LIT("state")
 #define PROMOTION SLICE_LIT("promotion")
