@@ -113,6 +113,17 @@ def assert_held_until_resumed(site, topic):
     sites.until('retention', lambda: site.offset(topic, sites.EARLIEST) == 2)
 
 
+def test_a_restore_pauses_only_its_own_topic(aged):
+    filled(aged.site, 'other', b'c', configs={'retention.ms': 1})
+    copy = aged.restore('orders', '--at', 'newest', '-c', 'retention.ms=1000')
+    assert 'paused' not in aged.site.admin('configs', 'describe', '--all-brokers').stdout
+    for wanted in [True], []:
+        preview = json.loads(aged.site.admin('cleanup', 'resume', '--dry-run', '-o', 'json').stdout)
+        assert [copy in json.dumps(item) for item in preview.get('destroys', [])] == wanted
+        aged.site.admin('cleanup', 'resume')
+
+
+@pytest.mark.slow
 def test_retention_rests_only_in_the_restored_topic_until_it_is_resumed(aged):
     for number in range(2):
         copy = aged.restore('orders', '--at', 'newest', '-c', 'retention.ms=1000')
