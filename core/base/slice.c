@@ -2,6 +2,7 @@
 // Comparing, checking and copying slices.
 #include "core/base/slice.h"
 
+#include "core/base/bytes.h"
 #include "core/base/mem.h"
 #include "core/base/unicode.h"
 
@@ -18,6 +19,10 @@ bool slice_is_utf8(struct slice s)
 {
     size_t i = 0;
     while (i < s.len) {
+        if (s.len - i >= 8 && (bytes_load_le64(s.data + i) & 0x8080808080808080) == 0) {
+            i += 8;
+            continue;
+        }
         size_t n = s.data[i] < 0x80 ? 1 : unicode_length(s, i);
         if (!n)
             return false;

@@ -49,20 +49,9 @@ void datum_set_real(struct datum *d, enum datum_kind kind, uint64_t bits)
     d->kind = kind;
 }
 
-static bool is_ascii(struct slice text)
-{
-    uint64_t bits = 0;
-    size_t at = 0;
-    for (; at + 8 <= text.len; at += 8)
-        bits |= bytes_load_le64(text.data + at);
-    for (; at < text.len; at++)
-        bits |= text.data[at];
-    return (bits & 0x8080808080808080) == 0;
-}
-
 void datum_set_string(struct tree_builder *b, struct datum *d, struct slice text)
 {
-    if (is_ascii(text) || slice_is_utf8(text))
+    if (slice_is_utf8(text))
         datum_set_text(d, DATUM_STRING, text);
     else
         (void)tree_fail(b, "a string is not UTF-8");
@@ -123,5 +112,5 @@ bool is_plain_text(struct slice bytes)
         if ((c < ' ' && c != '\t' && c != '\n' && c != '\r') || c == 0x7f)
             return false;
     }
-    return is_ascii(bytes) || slice_is_utf8(bytes);
+    return slice_is_utf8(bytes);
 }

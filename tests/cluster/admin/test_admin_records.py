@@ -153,6 +153,15 @@ def test_json_output_is_replayed_exactly(topic):
     assert copy.records() == records
 
 
+def test_json_output_escapes_only_what_it_must_wherever_that_is(topic):
+    texts = ['x' * at + special + 'é' * (at % 11) for special in '"\\\n\x1f\x7f/\ufffd' for at in range(26)]
+    binary = {'base64': base64.b64encode(b'\xff' * 7000).decode()}
+    records = [{'partition': 0, 'offset': o, 'timestamp': -1, 'key': None, 'value': value, 'headers': []} for o, value in enumerate([*texts, binary])]
+    topic.put(records)
+    expected = ''.join(json.dumps(r, ensure_ascii=False, separators=(',', ':')).replace('u001f', 'u001F') + '\n' for r in records)
+    assert topic.run('consume', '--from-beginning', '-e', '-f', 'json').stdout == expected
+
+
 def test_a_copy_of_many_partitions_is_not_sent_as_one_request(cluster, tmp_path):
     topic = create(cluster.single(extra={'socket.request.max.bytes': 18000000}), 'wide', 48)
     (tmp_path / 'input').write_text(''.join(json.dumps({'partition': p, 'value': 'x' * 400000}) + '\n' for p in range(48)))
@@ -169,7 +178,8 @@ def test_json_input_becomes_the_bytes_that_it_names(topic):
 def test_a_bad_json_line_stops_after_the_lines_before_it(topic):
     bad = ['{', '[]', '{"id": 1}', '{"value": {"a": 1}}', '{"value": {"base64": "!"}}', '{"value": "v", "keys": "k"}',
            '{"value": "v", "headers": [{"key": null, "value": "v"}]}', '{"value": "v", "timestamp": 9223372036854775807}',
-           '{"value": "v", "partition": -1}', '{"value": "v", "partition": 3}']
+           '{"value": "v", "partition": -1}', '{"value": "v", "partition": 3}', '{"value": "v", "value": "w"}',
+           '{"value": "\\ud83d"}', '{"value": "v", "offset": NaN}', '{"value": "v", "headers": ["k"]}']
     for line in bad:
         done = topic.run('produce', '-f', 'json', input=f'{{"value": "good"}}\n\n{line}\n{{"value": "later"}}\n', status=1)
         assert 'line 3: ' in done.stderr, line

@@ -246,7 +246,6 @@ static int encode_member(struct record_encoding *e, enum decoder_part part, stru
     return err;
 }
 
-// jansson, which reads the rest of the line, would round the numbers of keys and values.
 int record_encode_line(struct record_encoding *e, struct slice line, struct arena *arena,
                        struct producer_record *r, struct errmsg *msg)
 {
