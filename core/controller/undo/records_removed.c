@@ -12,26 +12,49 @@
 #define RECORDS_OF_EVENT (8 + 2 * RETENTION_KEYS) // at most, when it begins
 
 // ---- ranges -----------------------------------------------------------------------------------------------
-static struct removals removals_of(struct controller *c, struct slice name, struct uuid topic)
+// Some events of the history, oldest first.
+struct listing {
+    const struct event *events;
+    int32_t count;
+};
+
+static struct listing listing_about(struct controller *c, struct slice name)
+{
+    struct listing l;
+    l.events = events_about(c->image, name, c->arena, &l.count);
+    return l;
+}
+
+static struct removals removals_among(struct controller *c, struct listing l, struct slice name,
+                                      struct uuid topic)
 {
     int32_t count = 0;
-    struct removals r = {c->image, events_about(c->image, name, c->arena, &count), 0};
-    for (int32_t i = 0; i < count; i++)
-        if (uuid_equal(r.events[i].topic_id, topic) && removal_keeps(c->image, &r.events[i]))
-            r.events[r.count++] = r.events[i];
+    for (const struct event *e = l.events; e < l.events + l.count; e++)
+        count += uuid_equal(e->topic_id, topic);
+    struct removals r = {c->image, arena_alloc(c->arena, ((size_t)count + 1) * sizeof *r.events), 0};
+    for (const struct event *e = l.events; count > 0 && e < l.events + l.count; e++)
+        if (uuid_equal(e->topic_id, topic) && (slice_is_null(name) || slice_equal(e->subject, name)) &&
+            removal_keeps(c->image, e))
+            r.events[r.count++] = *e;
     return r;
+}
+
+static struct removals removals_of(struct controller *c, struct slice name, struct uuid topic)
+{
+    return removals_among(c, listing_about(c, name), name, topic);
 }
 
 // An earlier lowered retention may be undone too, so what that has replaced counts.
 static void store_former_retention(struct controller *c, const struct image_topic *t,
-                                   const struct event *added, struct record_list *records)
+                                   const struct event *added, struct listing history,
+                                   struct record_list *records)
 {
     struct cleanup_change now =
         protected_topics__change_of(c, t, &(struct config_edits){.layer = CONFIG_SOURCE_TOPIC});
     struct former_retention former = {now.age.former, now.size.former, now.was_compacted};
     if (slice_equal(added->by, EVENT_BY_RETENTION)) // that age is what has removed the records
         former.ms = INT64_MAX;
-    struct removals all = removals_of(c, topic_name(t), topic_id(t));
+    struct removals all = removals_among(c, history, topic_name(t), topic_id(t));
     for (const struct event *e = all.events; e < all.events + all.count; e++) {
         if (removal_is_trim(c->image, e))
             continue;
@@ -45,8 +68,10 @@ static void store_former_retention(struct controller *c, const struct image_topi
                                             (long long)former.bytes, former.is_compacted)));
 }
 
+// `history` has at least the events about the topic.
 static struct event begin_event(struct controller *c, const struct image_topic *t, const char *cause,
-                                struct slice by, time_ms began, struct record_list *records)
+                                struct slice by, time_ms began, struct listing history,
+                                struct record_list *records)
 {
     struct event e = controller__event(c, EVENT_RECORDS_REMOVED, topic_id(t), topic_name(t), records);
     const struct image_partition *p = topic_partition(t, 0);
@@ -60,7 +85,7 @@ static struct event begin_event(struct controller *c, const struct image_topic *
     if (round > 0)
         event_set_detail(records, e.id, REMOVAL_ROUND_KEY,
                          slice_str(arena_printf(c->arena, "%lld", (long long)round)));
-    store_former_retention(c, t, &e, records);
+    store_former_retention(c, t, &e, history, records);
     positions_include_share_groups(records, c->image, &e, began);
     return e;
 }
@@ -73,15 +98,19 @@ static void store_config(struct record_list *records, log_offset id, const char 
         event_set_detail(records, id, slice_str(arena_printf(records->arena, "%s %s", when, key)), value);
 }
 
+// One request may lower the retention of hundreds of topics, so *history is listed once, when it is needed.
 static void store_if_lowered(struct controller *c, const struct image_topic *t,
-                             const struct config_edits *edits, struct record_list *records)
+                             const struct config_edits *edits, struct listing *history,
+                             struct record_list *records)
 {
     if (!cleanup_change_is_possible(edits) || !removal_is_possible(c->image, t))
         return;
     struct cleanup_change change = protected_topics__change_of(c, t, edits);
     if (change.tiered || (!change.age.lowered && !change.size.lowered))
         return;
-    struct event e = begin_event(c, t, "retention", SLICE_NULL, c->wall, records);
+    if (!history->events)
+        history->events = events_list(c->image, c->arena, &history->count);
+    struct event e = begin_event(c, t, "retention", SLICE_NULL, c->wall, *history, records);
     for (const char *const *key = retention_keys; key < retention_keys + RETENTION_KEYS; key++) {
         struct slice value = image_config_value(c->image, CONFIG_RESOURCE_TOPIC, e.subject, slice_str(*key));
         store_config(records, e.id, "before", *key, value);
@@ -102,6 +131,7 @@ void records_removed_store_events(struct controller *c, uint32_t first, struct r
 {
     uint32_t end = first < records->count && controller__undo_ms(c) > 0 ? records->count : first;
     struct config_pair *pairs = arena_alloc(c->arena, (end - first + 1) * sizeof *pairs);
+    struct listing history = {0};
     for (uint32_t i = first; i < end;) {
         struct slice name = topic_of(&records->items[i]);
         struct config_edits edits = {.layer = CONFIG_SOURCE_TOPIC, .pairs = pairs};
@@ -112,7 +142,7 @@ void records_removed_store_events(struct controller *c, uint32_t first, struct r
         if (!t)
             i++;
         else if (records->count + RECORDS_OF_EVENT <= CONTROLLER_RECORDS_MAX)
-            store_if_lowered(c, t, &edits, records);
+            store_if_lowered(c, t, &edits, &history, records);
     }
 }
 
@@ -192,7 +222,9 @@ static void take_trim(struct controller *c, const struct kp_report_history_reque
         if (ranges[i].to == 0 || ranges[i].to == RANGE_OPEN)
             continue;
         if (id < 0)
-            id = begin_event(c, t, "trim", in->principal, time_of_trim(c, in), records).id;
+            id = begin_event(c, t, "trim", in->principal, time_of_trim(c, in),
+                             listing_about(c, topic_name(t)), records)
+                     .id;
         claim(c, &all, in_force, id, i, ranges[i], records);
     }
     if (joined && records->count > before)
@@ -206,7 +238,8 @@ static void take_trim(struct controller *c, const struct kp_report_history_reque
 static void continue_retention(struct controller *c, const struct event *e, struct record_list *records)
 {
     const struct image_topic *t = image_topic(c->image, e->topic_id);
-    log_offset id = begin_event(c, t, "retention", e->by, c->wall, records).id;
+    log_offset id =
+        begin_event(c, t, "retention", e->by, c->wall, listing_about(c, topic_name(t)), records).id;
     for (const char *const *key = retention_keys; key < retention_keys + RETENTION_KEYS; key++) {
         store_config(records, id, "before", *key, removal_config(c->image, e, "before", *key));
         store_config(records, id, "after", *key, removal_config(c->image, e, "after", *key));

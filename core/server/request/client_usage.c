@@ -431,41 +431,51 @@ static void show_refusals(const struct visit *v, const struct refusals *r, clien
     row->last_error_age_ms = r->count > 0 ? (int64_t)(v->now - r->time) / 1000 : 0;
 }
 
-// Also drops the topics that no longer exist or are no longer fetched, and adds what was written to the
-// others to `whole`.
+// Drops a topic that no longer exists or is no longer fetched. Adds what was written to another to `whole`.
+static void add_topic(struct visit *v, struct topic_usages *topics, struct topic_usage *t,
+                      enum client_role role, client_row *whole)
+{
+    const struct image_topic *topic = image_topic(*v->loop->image, t->topic);
+    if (!topic || (role == CLIENT_READER && t->used + USAGE_DEPARTED_US < v->now)) {
+        mem_free(hmap_remove_uuid(&topics->by_id, t->topic));
+        v->loop->clients.topics_count[role]--;
+        topics->recent = NULL;
+        return;
+    }
+    client_row row = *whole;
+    row.topic = topic_name(topic);
+    int64_t rate = rate_round(rate_of(v, &t->bytes));
+    if (role == CLIENT_READER) {
+        row.bytes_out = t->bytes.total;
+        row.rate_out = rate;
+    } else {
+        row.bytes_in = t->bytes.total;
+        row.rate_in = rate;
+    }
+    whole->records += row.records = t->records.total;
+    whole->batches += row.batches = t->batches.total;
+    whole->record_rate += row.record_rate = rate_of(v, &t->records);
+    whole->batch_rate += row.batch_rate = rate_of(v, &t->batches);
+    show_refusals(v, &t->refusals, &row);
+    row.idle_ms = (int64_t)(v->now - t->used) / 1000;
+    client_tally_add(&v->tallies[role], &row);
+}
+
+// A preview asks for each of thousands of topics in turn, so a query for one does not walk the others.
 static void add_topics(struct visit *v, struct client_usage *u, enum client_role role, client_row *whole)
 {
     struct topic_usages *topics = &u->topics[role];
-    client_row row = *whole;
-    size_t at = 0;
-    for (const struct hmap_slot *slot; (slot = hmap_next(&topics->by_id, &at));) {
-        struct topic_usage *t = slot->value;
-        const struct image_topic *topic = image_topic(*v->loop->image, t->topic);
-        if (!topic || (role == CLIENT_READER && t->used + USAGE_DEPARTED_US < v->now)) {
-            mem_free(hmap_remove_uuid(&topics->by_id, t->topic));
-            v->loop->clients.topics_count[role]--;
-            topics->recent = NULL;
-            continue;
-        }
-        row.topic = topic_name(topic);
-        int64_t rate = rate_round(rate_of(v, &t->bytes));
-        if (role == CLIENT_READER) {
-            row.bytes_out = t->bytes.total;
-            row.rate_out = rate;
-        } else {
-            row.bytes_in = t->bytes.total;
-            row.rate_in = rate;
-        }
-        whole->records += row.records = t->records.total;
-        whole->batches += row.batches = t->batches.total;
-        whole->record_rate += row.record_rate = rate_of(v, &t->records);
-        whole->batch_rate += row.batch_rate = rate_of(v, &t->batches);
-        show_refusals(v, &t->refusals, &row);
-        row.idle_ms = (int64_t)(v->now - t->used) / 1000;
-        if (slice_is_null(v->query->topic) || slice_equal(v->query->topic, row.topic))
-            client_tally_add(&v->tallies[role], &row);
-    }
     v->tallies[role].partial |= topics->partial;
+    if (slice_is_null(v->query->topic)) {
+        size_t at = 0;
+        for (const struct hmap_slot *slot; (slot = hmap_next(&topics->by_id, &at));)
+            add_topic(v, topics, slot->value, role, whole);
+    } else if (hmap_count(&topics->by_id) > 0) {
+        const struct image_topic *only = image_topic_named(*v->loop->image, v->query->topic);
+        struct topic_usage *t = only ? hmap_get_uuid(&topics->by_id, topic_id(only)) : NULL;
+        if (t)
+            add_topic(v, topics, t, role, whole);
+    }
 }
 
 static client_row row_of(struct visit *v, const struct client_usage *u, struct slice user, struct slice host)

@@ -50,13 +50,14 @@ struct event_undo {
     const char *name;     // of the topic; NULL: the default
     struct uuid replaces; // a namesake that never had a record; zero none
     struct slice topic, outcome;
-    bool has_timed_out;
-    bool lacks_topics; // the controller has refused, since the entry's topics are deleted
+    struct admin_result waited; // of event_undos_wait
+    bool lacks_topics;          // the controller has refused, since the entry's topics are deleted
 };
 struct admin_result event_undo_try(struct admin *a, struct admin_patience patience,
                                    struct event_undo *u);                    // changes nothing
 struct admin_result event_undo_begin(struct admin *a, struct event_undo *u); // tries it first
-struct admin_result event_undo_wait(struct admin *a, struct event_undo *u, int64_t limit_ms);
+// Gives up on those that are left when none has ended for --timeout.
+void event_undos_wait(struct admin *a, struct event_undo *const *all, size_t count);
 // Fails for each that has replaced a namesake which got records at the last moment.
 int event_undos_check_namesakes(struct admin *a, struct event_undo *const *all, size_t count);
 // Warns of each drained log directory that has replicas of their topics.

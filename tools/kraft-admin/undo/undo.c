@@ -17,8 +17,10 @@ static int undo_event(struct admin *a, const struct entry *e)
                              SLICE_ARG(e->event->new_topic.len > 0 ? e->event->new_topic : SLICE_LIT("")));
     int status = dry_run ? admin_report(a, event_undo_try(a, ADMIN_NEEDED, &u))
                          : admin_report(a, event_undo_begin(a, &u));
-    if (status == ADMIN_OK && !dry_run)
-        status = admin_report(a, event_undo_wait(a, &u, a->timeout_ms));
+    if (status == ADMIN_OK && !dry_run) {
+        event_undos_wait(a, (struct event_undo *[]){&u}, 1);
+        status = admin_report(a, u.waited);
+    }
     if (status != ADMIN_OK)
         return status;
     if (dry_run && slice_equal_str(e->event->type, event_type_name(EVENT_RECORDS_REMOVED)))

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Has the cluster undo a stored event, and waits for that.
+#include "core/base/hmap.h"
 #include "core/base/shell_word.h"
 #include "core/base/unit_text.h"
 #include "core/controller/undo/controller_history.h"
@@ -20,43 +21,105 @@
 
 struct watch {
     int64_t id;
-    bool is_over; // waiting cannot help
+    enum waiting_outcome outcome;
+    struct admin_result why; // it is not done
     bool has_expired;
     char topic[250]; // that the undo has created
 };
 
-static enum waiting_outcome is_undone(struct admin *a, void *data, struct admin_result *result)
+struct watches {
+    struct watch *items;
+    size_t count;
+    int64_t progress_ms; // when the last one ended
+    struct arena kept;   // the reasons of those that are not waited for any longer
+};
+
+static enum waiting_outcome judge(struct admin *a, struct watch *w, const listed_event *e)
 {
-    struct watch *w = data;
-    const struct kp_describe_history_request q = {.id = w->id};
-    struct kp_describe_history_response r;
-    if ((*result = admin_call_controller(a, ADMIN_OPTIONAL, KP_API_DESCRIBE_HISTORY, &q, &r)).failed)
-        return WAITING_AGAIN;
-    if (r.error_code != KE_NONE || r.entries_count != 1) {
-        *result = admin_failure_of_refusal(a, SLICE_LIT("cluster"), r.error_code, r.error_message);
-        w->is_over = r.error_code == KE_RESOURCE_NOT_FOUND || r.error_code == KE_CLUSTER_AUTHORIZATION_FAILED;
-        return w->is_over ? WAITING_FAILED : WAITING_AGAIN;
-    }
-    if (r.entries->new_topic.len > 0)
-        (void)snprintf(w->topic, sizeof w->topic, SLICE_FMT, SLICE_ARG(r.entries->new_topic));
-    w->has_expired = r.entries->has_expired;
-    if (r.entries->is_deleted) {
-        w->is_over = true;
-        *result = admin_failure(
+    if (e->new_topic.len > 0)
+        (void)snprintf(w->topic, sizeof w->topic, SLICE_FMT, SLICE_ARG(e->new_topic));
+    w->has_expired = e->has_expired;
+    if (e->is_deleted) {
+        w->why = admin_failure(
             a,
             "its topic %s has been deleted again; 'kraft-admin history' lists that deletion while it is kept",
             w->topic);
         return WAITING_FAILED;
     }
-    if (slice_equal_str(r.entries->state, event_state_name(EVENT_UNDONE)))
+    if (slice_equal_str(e->state, event_state_name(EVENT_UNDONE))) {
+        w->why = ADMIN_SUCCESS;
         return WAITING_DONE;
-    w->is_over = !slice_equal_str(r.entries->state, event_state_name(EVENT_UNDOING));
-    *result = w->is_over
-                  ? admin_failure(a, SLICE_FMT, SLICE_ARG(r.entries->what))
-                  : admin_failure(
-                        a, SLICE_FMT ". 'kraft-admin health' names any broker that is missing or lacks room",
-                        SLICE_ARG(r.entries->what));
-    return w->is_over ? WAITING_FAILED : WAITING_AGAIN;
+    }
+    if (!slice_equal_str(e->state, event_state_name(EVENT_UNDOING))) {
+        w->why = admin_failure(a, SLICE_FMT, SLICE_ARG(e->what));
+        return WAITING_FAILED;
+    }
+    w->why =
+        admin_failure(a, SLICE_FMT ". 'kraft-admin health' names any broker that is missing or lacks room",
+                      SLICE_ARG(e->what));
+    return WAITING_AGAIN;
+}
+
+// `id` -1: all entries.
+static struct admin_result describe(struct admin *a, int64_t id, struct kp_describe_history_response *r)
+{
+    const struct kp_describe_history_request q = {.id = id};
+    struct admin_result result = admin_call_controller(a, ADMIN_OPTIONAL, KP_API_DESCRIBE_HISTORY, &q, r);
+    if (result.failed || (r->error_code == KE_NONE && (id < 0 || r->entries_count == 1)))
+        return result;
+    return admin_failure_of_refusal(a, SLICE_LIT("cluster"), r->error_code, r->error_message);
+}
+
+static enum waiting_outcome look_alone(struct admin *a, struct watch *w)
+{
+    struct kp_describe_history_response r;
+    w->why = describe(a, w->id, &r);
+    if (!w->why.failed)
+        return judge(a, w, r.entries);
+    return w->why.error == KE_RESOURCE_NOT_FOUND || w->why.error == KE_CLUSTER_AUTHORIZATION_FAILED
+               ? WAITING_FAILED
+               : WAITING_AGAIN;
+}
+
+// One list tells of all entries. An entry that it lacks is asked for alone, for the reason.
+static void look_at_all(struct admin *a, struct watches *all)
+{
+    struct kp_describe_history_response r = {0};
+    struct admin_result listed = all->count > 1 ? describe(a, -1, &r) : ADMIN_SUCCESS;
+    struct hmap events;
+    hmap_init(&events, HMAP_U64);
+    for (int32_t i = 0; !listed.failed && i < r.entries_count; i++)
+        (void)hmap_put_u64(&events, (uint64_t)r.entries[i].id, &r.entries[i]);
+    for (struct watch *w = all->items; w < all->items + all->count; w++) {
+        if (w->outcome != WAITING_AGAIN)
+            continue;
+        const listed_event *e = hmap_get_u64(&events, (uint64_t)w->id);
+        w->why = listed;
+        if (!listed.failed)
+            w->outcome = e ? judge(a, w, e) : look_alone(a, w);
+        if (w->outcome != WAITING_AGAIN) {
+            w->why = admin_result_keep(a, w->why, &all->kept);
+            all->progress_ms = kclient_now_ms();
+        }
+    }
+    hmap_fini(&events);
+}
+
+static enum waiting_outcome have_ended(struct admin *a, void *data, struct admin_result *result)
+{
+    struct watches *all = data;
+    look_at_all(a, all);
+    bool gives_up = kclient_now_ms() - all->progress_ms >= a->timeout_ms;
+    for (struct watch *w = all->items; w < all->items + all->count; w++) {
+        if (w->outcome != WAITING_AGAIN)
+            continue;
+        if (!gives_up) {
+            *result = w->why;
+            return WAITING_AGAIN;
+        }
+        w->why = admin_result_keep(a, w->why, &all->kept);
+    }
+    return WAITING_DONE;
 }
 
 bool entry_is_in_state(const struct entry *e, enum event_state state)
@@ -174,24 +237,35 @@ static const char *tell_expiry(const struct entry *e, const struct watch *w)
                                 : " Older records have expired by the former retention.";
 }
 
-struct admin_result event_undo_wait(struct admin *a, struct event_undo *u, int64_t limit_ms)
+static struct admin_result conclude(struct admin *a, struct event_undo *u, const struct watch *w)
 {
     const struct entry *e = u->entry;
-    struct watch w = {.id = e->event->id};
-    struct admin_result result = waiting_poll(a, limit_ms, is_undone, &w);
-    if (result.failed) {
-        u->has_timed_out = !w.is_over;
-        return admin_reword(a, result,
-                            w.is_over ? "entry %s is not undone: %s"
-                                      : "entry %s is not undone yet: %s. Run this again to go on waiting",
-                            e->id, admin_reason(a, result));
-    }
-    u->topic = w.topic[0] ? arena_dup_slice(&a->arena, slice_str(w.topic)) : SLICE_NULL;
+    if (w->why.failed)
+        return admin_reword(a, w->why,
+                            w->outcome == WAITING_FAILED
+                                ? "entry %s is not undone: %s"
+                                : "entry %s is not undone yet: %s. Run this again to go on waiting",
+                            e->id, admin_reason(a, w->why));
+    u->topic = w->topic[0] ? arena_dup_slice(&a->arena, slice_str(w->topic)) : SLICE_NULL;
     u->outcome = slice_str(
         entry_is_in_state(e, EVENT_UNDONE)
             ? arena_printf(&a->arena, "Entry %s was undone earlier, and nothing was done now.", e->id)
-            : arena_printf(&a->arena, "%s%s", tell_outcome(a, e, &w, u->outcome), tell_expiry(e, &w)));
+            : arena_printf(&a->arena, "%s%s", tell_outcome(a, e, w, u->outcome), tell_expiry(e, w)));
     return ADMIN_SUCCESS;
+}
+
+void event_undos_wait(struct admin *a, struct event_undo *const *all, size_t count)
+{
+    struct watches watches = {.items = arena_alloc(&a->arena, (count + 1) * sizeof *watches.items),
+                              .count = count,
+                              .progress_ms = kclient_now_ms()};
+    for (size_t i = 0; i < count; i++)
+        watches.items[i] = (struct watch){.id = all[i]->entry->event->id, .outcome = WAITING_AGAIN};
+    arena_init(&watches.kept);
+    (void)waiting_poll(a, WAITING_FOREVER, have_ended, &watches);
+    for (size_t i = 0; i < count; i++)
+        all[i]->waited = conclude(a, all[i], &watches.items[i]);
+    arena_fini(&watches.kept);
 }
 
 struct replacements {

@@ -255,13 +255,15 @@ static void run_round(struct admin *a, struct plan *p, int32_t round)
                                          : event_undo_begin(a, &s->undo);
         conclude(a, s, result, STEP_BEGUN);
     }
-    int64_t limit_ms = a->timeout_ms;
-    for (struct step *s = p->steps; s < p->steps + p->count; s++) {
-        if (s->state != STEP_BEGUN)
-            continue;
-        conclude(a, s, event_undo_wait(a, &s->undo, limit_ms), STEP_UNDONE);
-        limit_ms = s->undo.has_timed_out ? 0 : limit_ms;
-    }
+    struct event_undo **begun = arena_alloc(&a->arena, p->count * sizeof(struct event_undo *));
+    size_t count = 0;
+    for (struct step *s = p->steps; s < p->steps + p->count; s++)
+        if (s->state == STEP_BEGUN)
+            begun[count++] = &s->undo;
+    event_undos_wait(a, begun, count);
+    for (struct step *s = p->steps; s < p->steps + p->count; s++)
+        if (s->state == STEP_BEGUN)
+            conclude(a, s, s->undo.waited, STEP_UNDONE);
 }
 
 static int run(struct admin *a, struct plan *p)
