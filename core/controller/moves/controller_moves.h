@@ -8,7 +8,8 @@
 #define MOVE_PLAN_CONCURRENCY 8 // default number of partitions copied at a time from or to one broker
 // The goals of the plans that kraft-admin computes, besides drains.
 #define MOVE_GOAL_REBALANCE "rebalance"
-#define MOVE_GOAL_FACTOR "replication factor "
+#define MOVE_GOAL_FACTOR "replication factor " // followed by "N for TOPIC TOPIC ..."
+#define MOVE_GOAL_BYTES_MAX 1024
 
 // The numbers of both enums are on the wire, and the states are in the metadata log.
 enum move_plan_action {

@@ -15,7 +15,6 @@
 #include "core/protocol/gen/alter_move_plan_request.h"
 #include "core/protocol/gen/alter_move_plan_response.h"
 
-#define GOAL_BYTES_MAX 1024
 #define GOAL_PARTIAL "partial" // the value of a goal that its moves do not reach
 #define DRAIN_BROKERS_MAX 1000
 #define MOVES_MAX 200000          // more would not fit in a batch; refused before time is spent on them
@@ -62,9 +61,9 @@ static bool well_formed(const struct plan_move *m)
 
 static struct refusal read_proposal(struct controller *c, const request *in, struct proposal *out)
 {
-    if (in->goal.len == 0 || in->goal.len > GOAL_BYTES_MAX)
+    if (in->goal.len == 0 || in->goal.len > MOVE_GOAL_BYTES_MAX)
         return controller__refuse(c, KE_INVALID_REQUEST, "A plan needs a goal of 1 to %d bytes.",
-                                  GOAL_BYTES_MAX);
+                                  MOVE_GOAL_BYTES_MAX);
     if (in->moves_count > MOVES_MAX)
         return too_large(c);
     out->moves.items = arena_alloc(c->arena, (size_t)in->moves_count * sizeof(struct plan_move) + 1);
@@ -143,16 +142,18 @@ static bool names_replicas(const request *in)
 }
 
 // A factor that the topic has already needs no move, and is the operator's choice all the same. The goal ends
-// with the topic's name. A drain that takes replicas away chooses nothing.
+// with the names of the topics. A drain that takes replicas away chooses nothing.
 static void note_chosen_factors(struct controller *c, const request *in, struct plan_moves moves,
                                 struct record_list *records)
 {
-    struct slice rest = in->goal, word = SLICE_NULL;
-    while (sets_factor(in) && rest.len > 0)
-        word = private_state_take_word(&rest);
-    const struct image_topic *t = word.len > 0 ? image_topic_named(c->image, word) : NULL;
-    if (t)
-        default_factor_stop(c->image, topic_id(t), records);
+    struct slice rest = in->goal;
+    for (bool is_name = false; sets_factor(in) && rest.len > 0;) {
+        struct slice word = private_state_take_word(&rest);
+        const struct image_topic *t = is_name ? image_topic_named(c->image, word) : NULL;
+        if (t)
+            default_factor_stop(c->image, topic_id(t), records);
+        is_name |= slice_equal_str(word, "for");
+    }
     struct uuid last = UUID_ZERO;
     for (const struct plan_move *m = moves.items; names_replicas(in) && m < moves.items + moves.count; m++)
         if (m->from.count != m->to.count && !uuid_equal(m->topic, last))

@@ -228,14 +228,14 @@ static void check_host(struct apply *p, struct place place, struct slice host)
 {
     if (!slice_equal_str(host, "*") && !acl_host_is_address_or_block(host)) {
         apply_error(p, place, "host must be an IP address, a CIDR block or *; host names never match");
-    } else if (memchr(host.data, '/', host.len)) {
+    } else if (memchr(host.data, '/', host.len) && !p->takes_cidr) {
         int level;
         apply_locate(p, place);
         struct admin_result result = features_level(p->a, "metadata.version", &level);
         if (!result.failed && level < ACL_CIDR_METADATA_VERSION)
             result = admin_failure(
                 p->a, "a CIDR block needs metadata.version 4.4-IV1; see 'kraft-admin features set'");
-        (void)apply_check_result(p, result);
+        p->takes_cidr = apply_check_result(p, result);
     }
 }
 

@@ -7,7 +7,7 @@
 #define KRAFT_TOOLS_ADMIN_APPLY_APPLY_H
 
 #include "core/base/strbuf.h"
-#include "tools/kraft-admin/session/admin.h"
+#include "tools/kraft-admin/session/bulk.h"
 #include "tools/kraft-admin/apply/document.h"
 
 enum apply_kind { APPLY_TOPICS, APPLY_QUOTAS, APPLY_USERS, APPLY_ACLS, APPLY_CONFIGS, APPLY_KINDS };
@@ -31,12 +31,31 @@ enum apply_fit {
     APPLY_FIT_BROKERS, // those that need more brokers are left for a later run
 };
 
-// One request that changes the cluster.
+// Within a phase, the steps of one batch share their requests, and the batches run in this order. So a topic
+// gets its configs before its partitions, and those before the moves, whose plan has to include them.
+enum apply_batch {
+    APPLY_ALONE, // each step is a request of its own
+    APPLY_CREATE_TOPICS,
+    APPLY_ALTER_CONFIGS,
+    APPLY_ADD_PARTITIONS,
+    APPLY_NAME_FACTORS,
+    APPLY_CHANGE_FACTORS,
+    APPLY_DELETE_TOPICS,
+    APPLY_ALTER_QUOTAS,
+    APPLY_ALTER_SHA_256, // a request can change only one credential of a user
+    APPLY_ALTER_SHA_512,
+    APPLY_BATCHES
+};
+
+// What the cluster makes or refuses as a whole.
 struct apply_step {
-    int (*send)(struct admin *a, const void *request, bool validate_only); // ADMIN_OK or an exit code
-    const void *request;                                                   // in the admin's arena
-    bool validates;    // else validate_only adds it to the trial
-    bool unverifiable; // a new comparison may ask for this step again
+    enum apply_batch batch;
+    int (*send)(struct admin *a, const void *request,
+                bool validate_only); // if alone; ADMIN_OK or an exit code
+    struct slice name;               // in a batch: as in struct bulk_change
+    const void *request;             // in the admin's arena. In a batch, it is the change's `what`
+    bool validates;                  // else validate_only adds it to the trial
+    bool unverifiable;               // a new comparison may ask for this step again
     enum apply_phase phase;
     struct place place; // of the entry that asks for it, or NOWHERE
     size_t changes;     // how many of the plan's changes it completes, with the steps before it
@@ -48,6 +67,8 @@ struct apply {
     bool prune[APPLY_KINDS]; // --prune
     enum apply_fit fit;      // --fit
     int32_t brokers;         // that are registered; 0 until --fit asks
+    bool takes_cidr;         // the cluster has been found to accept CIDR blocks in ACLs
+    bool needs_no_order;     // min_isr_plan has found that, and need not ask for each topic
     bool puts_off;           // --fit has left something for a later run
     int status;              // of the last failure; the work goes on to find further ones
     int failures;
@@ -121,6 +142,12 @@ void apply_add_change(struct apply *p, const char *action, const char *kind, con
 void apply_add_step(struct apply *p, struct apply_step step);
 // Sorts the steps, with their changes, by phase.
 void apply_order_steps(struct apply *p);
+
+// steps.c: the first reports every step that the cluster would refuse. The second sends no request after one
+// in which something has failed. It marks the changes that were made, and returns their number.
+void apply_validate_steps(struct apply *p);
+size_t apply_execute_steps(struct apply *p);
+const struct apply_step *apply_steps(const struct apply *p, size_t *count);
 
 // The same text for all paths of one file or folder. NULL, with errno, if there is none.
 const char *apply_file_id(struct admin *a, const char *path);

@@ -2,11 +2,7 @@
 // kraft-admin apply and export: topics, quotas, users and ACLs from and to YAML files.
 #include "core/base/backoff.h"
 #include "core/config/check.h"
-#include "core/protocol/gen/describe_cluster_request.h"
-#include "core/protocol/gen/describe_cluster_response.h"
-#include "core/security/acl.h"
 #include "tools/kraft-admin/security/force.h"
-#include "tools/kraft-admin/security/trial.h"
 #include "tools/kraft-admin/apply/apply.h"
 #include "tools/kraft-admin/apply/sources.h"
 #include "tools/kraft-admin/text/units.h"
@@ -69,28 +65,6 @@ static void choose_pruning(struct apply *p, const bool *asked, const struct sour
 
 // ---- changing
 
-static struct apply_step *steps_of(const struct apply *p, size_t *count)
-{
-    *count = p->steps.len / sizeof(struct apply_step);
-    return (struct apply_step *)(void *)p->steps.data;
-}
-
-// Requests for users and ACLs have no validate_only, and not every server has trials, so their right is
-// checked.
-static int check_right_to_alter(struct admin *a)
-{
-    struct kp_describe_cluster_request q;
-    struct kp_describe_cluster_response r;
-    kp_describe_cluster_request_init(&q);
-    q.include_cluster_authorized_operations = true;
-    int rc = admin_call(a, KP_API_DESCRIBE_CLUSTER, &q, &r);
-    if (rc)
-        return admin_failed(a, rc);
-    return r.error_code || r.cluster_authorized_operations & 1 << ACL_ALTER
-               ? ADMIN_OK
-               : admin_refused(a, "changing users or ACLs needs the operation Alter on the cluster");
-}
-
 // Returns the number of steps that a comparison can verify.
 static size_t compare(struct apply *p, const struct apply_entries *entries)
 {
@@ -98,40 +72,10 @@ static size_t compare(struct apply *p, const struct apply_entries *entries)
         if (entries[k].count > 0 || p->prune[k])
             apply_sections[k]->plan(p, entries[k].items.data, entries[k].count);
     size_t count, verifiable = 0;
-    const struct apply_step *steps = steps_of(p, &count);
+    const struct apply_step *steps = apply_steps(p, &count);
     for (size_t i = 0; i < count; i++)
         verifiable += !steps[i].unverifiable;
     return verifiable;
-}
-
-static void validate(struct apply *p)
-{
-    size_t count;
-    const struct apply_step *steps = steps_of(p, &count);
-    bool checked_right = false;
-    for (size_t i = 0; i < count && p->status != ADMIN_UNREACHABLE; i++) {
-        apply_locate(p, steps[i].place);
-        int status = steps[i].validates || checked_right ? ADMIN_OK : check_right_to_alter(p->a);
-        (void)apply_check(p, status ? status : steps[i].send(p->a, steps[i].request, true));
-        checked_right |= !steps[i].validates;
-    }
-    if (p->status != ADMIN_UNREACHABLE)
-        (void)apply_check(p, trial_run(p->a));
-}
-
-// Stops at the first failure. Returns the number of changes that were made.
-static size_t execute(struct apply *p)
-{
-    size_t count, done = 0;
-    const struct apply_step *steps = steps_of(p, &count);
-    for (size_t i = 0; i < count; i++) {
-        apply_locate(p, steps[i].place);
-        if (!apply_check(p, steps[i].send(p->a, steps[i].request, false)))
-            break;
-        while (done < steps[i].changes)
-            json_object_set_new(json_array_get(p->changes, done++), "applied", json_true());
-    }
-    return done;
 }
 
 // A broker learns of a change a moment after the controller has confirmed it. The next command must see it.
@@ -172,7 +116,7 @@ static int carry_out(struct apply *p, const struct apply_entries *entries)
     if (!a->json)
         impact_report_print(a, stdout);
     if (!dry_run)
-        done = execute(p);
+        done = apply_execute_steps(p);
     if (done > 0 && done == total)
         settle(p, entries);
     if (a->json)
@@ -211,7 +155,7 @@ static int run_apply(struct admin *a)
     if (p.status == ADMIN_OK && apply_check(&p, admin_report(a, admin_connect(a, ADMIN_NEEDED)))) {
         (void)compare(&p, read.entries);
         apply_order_steps(&p);
-        validate(&p);
+        apply_validate_steps(&p);
     }
     if (p.status != ADMIN_OK)
         (void)admin_refused(a, "nothing was changed");

@@ -96,12 +96,6 @@ static struct admin_result list_entities(struct admin *a, struct entity **out, i
     return result;
 }
 
-static int send_limits(struct admin *a, const void *request, bool validate_only)
-{
-    quota_alteration change = *(const quota_alteration *)request;
-    return quotas_send(a, &change, validate_only);
-}
-
 static const char *limit_text(struct admin *a, const struct entity *e, int kind)
 {
     return slice_is_null(e->keys[kind]) ? "(none)" : arena_printf(&a->arena, "%.15g", e->limits[kind]);
@@ -131,7 +125,8 @@ static void compare_entity(struct apply *p, const struct entity *wanted, const s
             a, &(struct impact_change){IMPACT_QUOTAS, slice_str(name_of(a, wanted)), .amount = removed},
             NULL);
     if (change.ops_count > 0)
-        apply_add_step(p, (struct apply_step){.send = send_limits,
+        apply_add_step(p, (struct apply_step){.batch = APPLY_ALTER_QUOTAS,
+                                              .name = slice_str(name_of(a, wanted)),
                                               .request = arena_dup(&a->arena, &change, sizeof change),
                                               .validates = true,
                                               .place = wanted->place});

@@ -93,63 +93,20 @@ static void read_topic(struct apply *p, const struct node *map, void *entry)
 
 // ---- requests
 
-struct admin_result apply_create_topic(struct admin *a, struct admin_patience patience, const struct topic *t,
-                                       bool validate_only)
+const struct kp_create_topics_request_creatable_topic *apply_creation_of(struct admin *a,
+                                                                         const struct topic *t)
 {
-    struct kp_create_topics_request_creatable_topic created = {
-        .name = slice_str(t->name),
+    const struct kp_create_topics_request_creatable_topic created = {
         .num_partitions = t->partitions ? t->partitions : -1,
         .replication_factor = (int16_t)(t->factor ? t->factor : -1),
         .configs = t->configs,
         .configs_count = t->configs_count};
-    struct kp_create_topics_request q = {
-        .topics = &created, .topics_count = 1, .timeout_ms = a->timeout_ms, .validate_only = validate_only};
-    json_t *rows = json_array();
-    struct admin_result result = topics_create_one(a, patience, &q, rows);
-    json_decref(rows);
-    return result;
-}
-
-static int send_creation(struct admin *a, const void *request, bool validate_only)
-{
-    return admin_report(a, apply_create_topic(a, ADMIN_NEEDED, request, validate_only));
-}
-
-static int send_partitions(struct admin *a, const void *request, bool validate_only)
-{
-    const struct topic *t = request;
-    return topics_add_partitions(a, t->name, t->partitions, validate_only);
-}
-
-static int send_configs(struct admin *a, const void *request, bool validate_only)
-{
-    config_changes changes = *(const config_changes *)request;
-    return configs_send(a, &changes, validate_only);
-}
-
-// The comparison has computed the moves already, which validated them.
-static int send_factor(struct admin *a, const void *request, bool validate_only)
-{
-    const struct topic *t = request;
-    bool needed;
-    return validate_only ? ADMIN_OK : moves_start_factor(a, t->name, t->factor, false, &needed);
-}
-
-static int send_present_factor(struct admin *a, const void *request, bool validate_only)
-{
-    const struct topic *t = request;
-    return validate_only ? ADMIN_OK : moves_keep_factor(a, t->name, t->factor);
+    return arena_dup(&a->arena, &created, sizeof created);
 }
 
 static int send_final_min_isr(struct admin *a, const void *request, bool validate_only)
 {
     return validate_only ? ADMIN_OK : min_isr_finish(a, request);
-}
-
-static int send_delete(struct admin *a, const void *request, bool validate_only)
-{
-    return validate_only ? impact_check_protection(a, request, PROTECTED_FROM_DELETION)
-                         : topics_delete_one(a, request);
 }
 
 // ---- comparing
@@ -174,15 +131,6 @@ static int32_t factor_of(const listed_topic *t)
         if (t->partitions[i].replica_nodes_count != t->partitions[0].replica_nodes_count)
             return 0;
     return t->partitions_count > 0 ? t->partitions[0].replica_nodes_count : 0;
-}
-
-static int32_t most_replicas(const listed_topic *t)
-{
-    int32_t most = 1;
-    for (int32_t i = 0; i < t->partitions_count; i++)
-        if (t->partitions[i].replica_nodes_count > most)
-            most = t->partitions[i].replica_nodes_count;
-    return most;
 }
 
 // The controller sets and removes these while it moves replicas.
@@ -278,12 +226,11 @@ static void plan_configs(struct apply *p, const struct topic *t, const config_ch
         add_config_change(p, t, key, json_string_value(json_object_get(own, key)), changes->configs[i].value,
                           "");
     }
-    apply_add_step(p, (struct apply_step){.send = send_configs,
+    apply_add_step(p, (struct apply_step){.batch = APPLY_ALTER_CONFIGS,
+                                          .name = changes->resource_name,
                                           .request = arena_dup(&p->a->arena, changes, sizeof *changes),
                                           .validates = true,
                                           .place = t->map->place});
-    if (p->assesses)
-        impact_of_configs(p->a, changes);
 }
 
 static void plan_min_isr(struct apply *p, const struct topic *t, const struct min_isr_order *order,
@@ -318,9 +265,10 @@ static void compare_configs_and_order(struct apply *p, const struct topic *t, co
         compares_configs(p, t) ? configs_of_topic(p->a, configs, slice_str(t->name), own) : ADMIN_SUCCESS;
     config_changes changes = compare_configs(p, t, own);
     struct min_isr_order order = {0};
-    if (!result.failed)
+    if (!result.failed && !p->needs_no_order)
         result = min_isr_plan(p->a, apply_patience(p), t->name, t->factor == factor_of(now) ? 0 : t->factor,
                               &changes, &order);
+    p->needs_no_order |= order.is_needless;
     if (apply_check_result(p, result)) {
         plan_configs(p, t, &changes, own);
         plan_min_isr(p, t, &order, own);
@@ -334,10 +282,11 @@ static void compare_topic(struct apply *p, const struct topic *t, const listed_t
                           const json_t *configs, bool follows)
 {
     struct admin *a = p->a;
-    struct apply_step step = {.request = t, .validates = true};
+    struct apply_step step = {.name = slice_str(t->name), .validates = true};
     compare_configs_and_order(p, t, now, configs);
     if (t->partitions && t->partitions != now->partitions_count) {
-        step.send = send_partitions;
+        step.batch = APPLY_ADD_PARTITIONS;
+        step.request = &t->partitions;
         step.place = document_get(t->map, "partitions")->place;
         apply_locate(p, step.place);
         if (apply_check_result(
@@ -357,28 +306,22 @@ static void compare_topic(struct apply *p, const struct topic *t, const listed_t
         }
     }
     if (!t->factor || (t->factor == factor_of(now) && !follows) || !p->assesses)
-        return;          // no comparison can verify the steps below
-    bool needed = false; // also while earlier moves are on their way to this factor
-    step.send = send_factor;
+        return; // no comparison can verify the steps below
+    step.batch = t->must_move ? APPLY_CHANGE_FACTORS : APPLY_NAME_FACTORS;
+    step.request = &t->factor;
     step.unverifiable = true;
     step.place = document_get(t->map, "replicationFactor")->place;
-    apply_locate(p, step.place);
-    if (t->factor != factor_of(now) &&
-        !apply_check(p, moves_start_factor(a, t->name, t->factor, true, &needed)))
-        return;
-    if (!needed && follows) {
+    if (!t->must_move && follows) {
         apply_add_change(p, "change", "topic", t->name,
                          arena_printf(&a->arena, "replicationFactor: follows the cluster -> %d", t->factor));
-        step.send = send_present_factor;
         apply_add_step(p, step);
-    } else if (needed) {
+    } else if (t->must_move) {
         apply_add_change(
             p, "change", "topic", t->name,
             arena_printf(&a->arena, "replicationFactor: %s -> %d, moved in the background",
                          factor_of(now) ? arena_printf(&a->arena, "%d", factor_of(now)) : "mixed",
                          t->factor));
         apply_add_step(p, step);
-        impact_of_replicas(a, t->name, IMPACT_ALL_PARTITIONS, t->factor);
     }
 }
 
@@ -401,8 +344,11 @@ static void plan_creation(struct apply *p, const struct topic *t, json_t *shapes
                       SLICE_ARG(t->configs[i].value));
     apply_add_change(p, "create", "topic", t->name, detail.len ? detail.data + 2 : NULL);
     strbuf_fini(&detail);
-    apply_add_step(p, (struct apply_step){
-                          .send = send_creation, .request = t, .validates = true, .place = t->map->place});
+    apply_add_step(p, (struct apply_step){.batch = APPLY_CREATE_TOPICS,
+                                          .name = slice_str(t->name),
+                                          .request = apply_creation_of(p->a, t),
+                                          .validates = true,
+                                          .place = t->map->place});
 }
 
 static const listed_topic *find_listed(const struct kp_metadata_response *r, const char *name)
@@ -412,40 +358,100 @@ static const listed_topic *find_listed(const struct kp_metadata_response *r, con
                                : NULL;
 }
 
+static bool has_other_factor(const struct topic *t)
+{
+    return t->now && t->factor && t->factor != factor_of(t->now);
+}
+
+// Sets `must_move`, and so validates the factors. The planner names the topics that it finds no place for.
+static void plan_moves(struct apply *p, struct topic *topics, size_t count)
+{
+    struct move_topic *same = arena_alloc(&p->a->arena, (count + 1) * sizeof *same);
+    bool *planned = arena_zalloc(&p->a->arena, count + 1);
+    for (size_t first = 0; first < count && p->status != ADMIN_UNREACHABLE; first++) {
+        if (planned[first] || !has_other_factor(&topics[first]))
+            continue;
+        int32_t factor = topics[first].factor, found = 0;
+        for (size_t i = first; i < count; i++)
+            if (topics[i].factor == factor && has_other_factor(&topics[i]))
+                same[found++] = (struct move_topic){.name = slice_str(topics[i].name)};
+        struct kp_alter_move_plan_request request;
+        apply_locate(p, document_get(topics[first].map, "replicationFactor")->place);
+        (void)apply_check(p, moves_plan_factor(p->a, factor, same, found, &request));
+        for (size_t i = first, at = 0; i < count; i++) {
+            if (topics[i].factor == factor && has_other_factor(&topics[i])) {
+                planned[i] = true;
+                topics[i].must_move = same[at++].moves > 0;
+            }
+        }
+    }
+}
+
+static void plan_deletions(struct apply *p, const struct kp_metadata_response *r)
+{
+    for (const listed_topic *t = r->topics; t < r->topics + r->topics_count; t++) {
+        const char *name = apply_string(p->a, t->name);
+        if (t->is_internal || strncmp(name, "__", 2) == 0 || apply_is_declared(p, "topic", name))
+            continue;
+        apply_add_change(p, "delete", "topic", name, "with all its records");
+        apply_add_step(p,
+                       (struct apply_step){
+                           .batch = APPLY_DELETE_TOPICS, .name = t->name, .request = t, .validates = true});
+    }
+}
+
+// Adds what the steps destroy to the report.
+static void assess_steps(struct apply *p)
+{
+    size_t count, configs_count = 0;
+    const struct apply_step *steps = apply_steps(p, &count);
+    config_changes *configs = arena_alloc(&p->a->arena, (count + 1) * sizeof *configs);
+    struct bulk factors = bulk_create(p->a, count);
+    json_t *pruned = json_array();
+    factors.count = 0;
+    for (const struct apply_step *s = steps; s < steps + count; s++) {
+        if (s->batch == APPLY_ALTER_CONFIGS)
+            configs[configs_count++] = *(const config_changes *)s->request;
+        else if (s->batch == APPLY_CHANGE_FACTORS)
+            *factors.changes[factors.count++] = (struct bulk_change){.name = s->name, .what = s->request};
+        else if (s->batch == APPLY_DELETE_TOPICS)
+            json_array_append_new(pruned, admin_text(s->name));
+    }
+    impact_of_topic_configs(p->a, configs, configs_count);
+    impact_of_factors(p->a, &factors);
+    impact_of_deletions(p->a, pruned, NULL);
+    json_decref(pruned);
+}
+
 static void plan_topics(struct apply *p, void *entries, size_t count)
 {
     struct kp_metadata_response r;
     if (!apply_check_result(p, list_topics(p->a, &r)))
         return;
     json_t *shapes = json_object(), *configs = json_object(), *following = json_object();
-    const struct topic *all = entries;
-    for (size_t i = 0; i < count; i++)
-        if ((compares_configs(p, &all[i]) || all[i].factor) && find_listed(&r, all[i].name))
-            json_object_set_new(configs, all[i].name, json_null());
+    struct topic *all = entries;
+    for (struct topic *t = all; t < all + count; t++) {
+        t->now = find_listed(&r, t->name);
+        if ((compares_configs(p, t) || t->factor) && t->now)
+            json_object_set_new(configs, t->name, json_null());
+    }
     configs_read_ahead(p->a, configs, following);
-    for (struct topic *t = entries; count-- > 0 && p->status != ADMIN_UNREACHABLE; t++) {
-        const listed_topic *now = find_listed(&r, t->name);
-        apply_fit_topic(p, t, &r, now ? most_replicas(now) : 0);
-        if (now)
-            compare_topic(p, t, now, configs, json_object_get(following, t->name));
+    apply_fit_topics(p, all, count, &r);
+    if (p->assesses)
+        plan_moves(p, all, count);
+    for (const struct topic *t = all; t < all + count && p->status != ADMIN_UNREACHABLE; t++) {
+        if (t->now)
+            compare_topic(p, t, t->now, configs, json_object_get(following, t->name));
         else if (!t->put_off)
             plan_creation(p, t, shapes);
     }
     json_decref(shapes);
     json_decref(following);
     json_decref(configs);
-    json_t *pruned = json_array();
-    for (int32_t i = 0; p->prune[APPLY_TOPICS] && i < r.topics_count; i++) {
-        const char *name = apply_string(p->a, r.topics[i].name);
-        if (r.topics[i].is_internal || strncmp(name, "__", 2) == 0 || apply_is_declared(p, "topic", name))
-            continue;
-        apply_add_change(p, "delete", "topic", name, "with all its records");
-        apply_add_step(p, (struct apply_step){.send = send_delete, .request = name, .validates = true});
-        json_array_append_new(pruned, admin_text(r.topics[i].name));
-    }
-    if (p->assesses)
-        impact_of_deletions(p->a, pruned, NULL);
-    json_decref(pruned);
+    if (p->prune[APPLY_TOPICS])
+        plan_deletions(p, &r);
+    if (p->assesses && p->status != ADMIN_UNREACHABLE)
+        assess_steps(p);
 }
 
 // ---- exporting

@@ -12,15 +12,17 @@ struct topic {
     int32_t partitions, factor; // 0: not given
     struct kp_create_topics_request_creatable_topic_config *configs;
     int32_t configs_count;
-    bool put_off; // it is not created in this run
+    bool put_off;   // it is not created in this run
+    bool must_move; // replicas have to move for its factor, and are not on their way yet
+    const struct kp_metadata_response_metadata_response_topic *now; // NULL: it does not exist
 };
 
-struct admin_result apply_create_topic(struct admin *a, struct admin_patience patience, const struct topic *t,
-                                       bool validate_only);
+// As topics_send_creations takes it, in the admin's arena.
+const struct kp_create_topics_request_creatable_topic *apply_creation_of(struct admin *a,
+                                                                         const struct topic *t);
 
-// Changes the entry as --fit asks, with a warning. A second call changes nothing more. `replicas` is the most
-// that a partition of the topic has now, or 0 if it does not exist.
-void apply_fit_topic(struct apply *p, struct topic *t, const struct kp_metadata_response *cluster,
-                     int32_t replicas);
+// Changes the entries as --fit asks, with a warning for each. A second call changes nothing more.
+void apply_fit_topics(struct apply *p, struct topic *topics, size_t count,
+                      const struct kp_metadata_response *cluster);
 
 #endif

@@ -7,6 +7,7 @@
 #include "tools/kraft-admin/apply/topics.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/topics/min_isr_order.h"
+#include "tools/kraft-admin/topics/topics.h"
 
 // NULL if the topic does not set it.
 static struct slice *value_of(struct topic *t, const char *key)
@@ -74,34 +75,60 @@ static void turn_tiering_off(struct apply *p, struct topic *t, node_id broker)
 }
 
 // The controller decides, since it knows the default factor and the brokers that are down.
-static bool creation_lacks_brokers(struct admin *a, const struct topic *t)
+static void put_off_creations(struct apply *p, struct topic *topics, size_t count)
 {
-    return apply_create_topic(a, ADMIN_OPTIONAL, t, true).error == KE_INVALID_REPLICATION_FACTOR;
-}
-
-static void put_off(struct apply *p, struct topic *t, int32_t brokers, int32_t replicas)
-{
-    if (replicas == 0 && !t->put_off && creation_lacks_brokers(p->a, t)) {
+    struct bulk b = bulk_create(p->a, count);
+    b.count = 0;
+    b.validate_only = true;
+    b.patience = ADMIN_OPTIONAL;
+    for (const struct topic *t = topics; t < topics + count; t++)
+        if (!t->now && !t->put_off)
+            *b.changes[b.count++] =
+                (struct bulk_change){.name = slice_str(t->name), .what = apply_creation_of(p->a, t)};
+    if (topics_send_creations(p->a, &b).failed)
+        return; // the validation reports it
+    struct bulk_change **next = b.changes;
+    for (struct topic *t = topics; t < topics + count; t++) {
+        if (t->now || t->put_off || (*next++)->refusal.error != KE_INVALID_REPLICATION_FACTOR)
+            continue;
         apply_warn(p, t->map->place, "%s is not created until there are brokers for all its replicas",
                    t->name);
         t->put_off = true;
         p->puts_off = true;
-    } else if (replicas > 0 && t->factor && t->factor != replicas &&
-               (t->factor > brokers || replicas > brokers)) {
-        apply_warn(p, t->map->place, "%s keeps its replication factor until %d brokers run", t->name,
-                   t->factor > replicas ? t->factor : replicas);
-        t->factor = 0;
-        p->puts_off = true;
     }
 }
 
-void apply_fit_topic(struct apply *p, struct topic *t, const struct kp_metadata_response *cluster,
-                     int32_t replicas)
+static int32_t most_replicas(const named_topic *t)
 {
-    if (p->fit == APPLY_FIT_BROKERS) {
-        put_off(p, t, cluster->brokers_count, replicas);
-    } else if (p->fit == APPLY_FIT_DEV && cluster->brokers_count > 0 && registered_brokers(p) > 0) {
-        lower_replicas(p, t, p->brokers);
-        turn_tiering_off(p, t, cluster->brokers[0].node_id);
+    int32_t most = 1;
+    for (int32_t i = 0; i < t->partitions_count; i++)
+        if (t->partitions[i].replica_nodes_count > most)
+            most = t->partitions[i].replica_nodes_count;
+    return most;
+}
+
+static void put_off_factor(struct apply *p, struct topic *t, int32_t brokers)
+{
+    int32_t replicas = most_replicas(t->now);
+    if (!t->factor || t->factor == replicas || (t->factor <= brokers && replicas <= brokers))
+        return;
+    apply_warn(p, t->map->place, "%s keeps its replication factor until %d brokers run", t->name,
+               t->factor > replicas ? t->factor : replicas);
+    t->factor = 0;
+    p->puts_off = true;
+}
+
+void apply_fit_topics(struct apply *p, struct topic *topics, size_t count,
+                      const struct kp_metadata_response *cluster)
+{
+    if (p->fit == APPLY_FIT_BROKERS)
+        put_off_creations(p, topics, count);
+    for (struct topic *t = topics; t < topics + count && p->status != ADMIN_UNREACHABLE; t++) {
+        if (p->fit == APPLY_FIT_BROKERS && t->now) {
+            put_off_factor(p, t, cluster->brokers_count);
+        } else if (p->fit == APPLY_FIT_DEV && cluster->brokers_count > 0 && registered_brokers(p) > 0) {
+            lower_replicas(p, t, p->brokers);
+            turn_tiering_off(p, t, cluster->brokers[0].node_id);
+        }
     }
 }

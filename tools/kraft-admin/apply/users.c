@@ -6,13 +6,10 @@
 #include <unistd.h>
 
 #include "core/protocol/gen/describe_user_scram_credentials_request.h"
-#include "core/protocol/gen/describe_user_scram_credentials_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/apply/apply.h"
+#include "tools/kraft-admin/security/tokens.h"
 #include "tools/kraft-admin/session/impact_report.h"
-
-typedef struct kp_describe_user_scram_credentials_response_describe_user_scram_credentials_result listed_user;
-typedef struct kp_describe_user_scram_credentials_response_credential_info listed_credential;
 
 struct user {
     struct place place;
@@ -27,7 +24,8 @@ struct credential {
     enum scram_mechanism mechanism;
     const char *password; // NULL: delete it
     int iterations;
-    bool is_last; // its deletion is that of the user
+    const listed_credential *now; // that it replaces; may be NULL
+    int32_t tokens;               // that end with its deletion
 };
 
 static const char *read_password(struct apply *p, const struct node *map)
@@ -87,6 +85,11 @@ static void read_user(struct apply *p, const struct node *map, void *entry)
     apply_declare(p, map->place, "user", u->name);
 }
 
+static int by_user(const void *a, const void *b)
+{
+    return slice_compare(((const listed_user *)a)->user, ((const listed_user *)b)->user);
+}
+
 // `user` NULL: all. A `key` that is not null asks for the salts, and whether it is the stored key.
 static struct admin_result describe(struct admin *a, const char *user, struct slice key,
                                     struct kp_describe_user_scram_credentials_response *r)
@@ -102,14 +105,15 @@ static struct admin_result describe(struct admin *a, const char *user, struct sl
                          : ADMIN_SUCCESS;
 }
 
+// The response is sorted by_user.
 static const listed_credential *find_credential(const struct kp_describe_user_scram_credentials_response *r,
                                                 const char *user, enum scram_mechanism m)
 {
-    for (const listed_user *u = r->results; u < r->results + r->results_count; u++)
-        for (int32_t i = 0; i < u->credential_infos_count && slice_equal_str(u->user, user); i++)
-            if (u->credential_infos[i].mechanism == (int8_t)m)
-                return &u->credential_infos[i];
-    return NULL;
+    const listed_user key = {.user = slice_str(user)};
+    return r->results_count > 0
+               ? users_find_credential(
+                     bsearch(&key, r->results, (size_t)r->results_count, sizeof key, by_user), m)
+               : NULL;
 }
 
 static bool has_password(struct apply *p, const struct credential *c, struct slice salt)
@@ -125,33 +129,28 @@ static bool has_password(struct apply *p, const struct credential *c, struct sli
     return now && kp_tag_get_scram_check(&now->unknown_tags).matches;
 }
 
-static int send_credential(struct admin *a, const void *request, bool validate_only)
-{
-    const struct credential *c = request;
-    if (validate_only)
-        return users_try(a, slice_str(c->user), c->mechanism, c->password, c->iterations);
-    json_t *rows = json_array();
-    int status = users_alter(a, slice_str(c->user), c->mechanism, c->password, c->iterations, rows);
-    json_decref(rows);
-    return status;
-}
-
 static void add(struct apply *p, struct place place, const char *action, const struct credential *c,
                 const char *detail, bool unverifiable)
 {
     struct arena *arena = &p->a->arena;
     apply_add_change(p, action, "user", c->user,
                      arena_printf(arena, "%s%s", scram_mechanism_name(c->mechanism), detail));
-    if (!c->password && p->assesses)
-        impact_report_add(
-            p->a,
-            &(struct impact_change){IMPACT_LOGIN, slice_str(c->user),
-                                    .mechanism = scram_mechanism_name(c->mechanism),
-                                    .amount = c->is_last ? users_count_tokens(p->a, slice_str(c->user)) : 0},
-            NULL);
-    apply_add_step(p, (struct apply_step){.send = send_credential,
+    credential_change *change = arena_alloc(arena, sizeof *change);
+    *change = (credential_change){
+        .name = slice_str(c->user), .mechanism = (int8_t)c->mechanism, .iterations = c->iterations};
+    if (c->password && p->assesses) // no other comparison is carried out
+        (void)apply_check_result(p, users_set_password(p->a, change, c->password, c->now));
+    else if (p->assesses)
+        impact_report_add(p->a,
+                          &(struct impact_change){IMPACT_LOGIN, change->name,
+                                                  .mechanism = scram_mechanism_name(c->mechanism),
+                                                  .amount = c->tokens},
+                          NULL);
+    apply_add_step(p, (struct apply_step){.batch = c->mechanism == SCRAM_SHA_256 ? APPLY_ALTER_SHA_256
+                                                                                 : APPLY_ALTER_SHA_512,
                                           .phase = c->password ? APPLY_FIRST : APPLY_REMOVE_USERS,
-                                          .request = arena_dup(arena, c, sizeof *c),
+                                          .name = change->name,
+                                          .request = change,
                                           .unverifiable = unverifiable,
                                           .place = place});
 }
@@ -160,7 +159,7 @@ static void compare_credential(struct apply *p, const struct user *u, enum scram
                                const listed_credential *now)
 {
     int iterations = u->iterations ? u->iterations : now ? now->iterations : SCRAM_ITERATIONS_MIN;
-    const struct credential c = {u->name, m, u->password, iterations, false};
+    const struct credential c = {u->name, m, u->password, iterations, now, 0};
     struct slice salt = now ? kp_tag_get_scram_check(&now->unknown_tags).salt : SLICE_NULL;
     if (!u->password) {
         apply_locate(p, u->place);
@@ -193,11 +192,41 @@ static unsigned mechanisms_of(const struct user *u,
     return !u->password && existing ? existing : 1u << SCRAM_SHA_256 | 1u << SCRAM_SHA_512;
 }
 
+// `wanted` has the mechanisms of each user in the files.
+static void prune_users(struct apply *p, const struct kp_describe_user_scram_credentials_response *r,
+                        const json_t *wanted)
+{
+    struct slice *leavers = arena_alloc(&p->a->arena, ((size_t)r->results_count + 1) * sizeof *leavers);
+    size_t count = 0;
+    for (const listed_user *u = r->results; u < r->results + r->results_count; u++)
+        if (!json_object_get(wanted, apply_string(p->a, u->user)))
+            leavers[count++] = u->user;
+    const struct kp_describe_delegation_token_response *tokens =
+        p->assesses ? tokens_of_users(p->a, leavers, count) : NULL;
+    const char *own = kclient_login_name(p->a->client->opts.security);
+    for (const listed_user *u = r->results; u < r->results + r->results_count; u++) {
+        const char *name = apply_string(p->a, u->user);
+        json_int_t kept = json_integer_value(json_object_get(wanted, name));
+        if (!kept && own && strcmp(own, name) == 0)
+            (void)apply_check_result(
+                p, admin_failure(p->a, "--prune would delete your own user; add %s to the file", name));
+        int32_t ending = !kept && tokens ? (tokens++)->tokens_count : 0;
+        enum scram_mechanism last = users_find_credential(u, SCRAM_SHA_512) ? SCRAM_SHA_512 : SCRAM_SHA_256;
+        for (enum scram_mechanism m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++)
+            if (!(kept & 1 << m) && users_find_credential(u, m))
+                add(p, NOWHERE, "delete",
+                    &(struct credential){.user = name, .mechanism = m, .tokens = m == last ? ending : 0}, "",
+                    false);
+    }
+}
+
 static void plan_users(struct apply *p, void *entries, size_t count)
 {
     struct kp_describe_user_scram_credentials_response r;
     if (!apply_check_result(p, describe(p->a, NULL, SLICE_LIT(""), &r)))
         return;
+    if (r.results_count > 0)
+        qsort(r.results, (size_t)r.results_count, sizeof *r.results, by_user);
     json_t *wanted = json_object(); // name -> mechanisms
     for (const struct user *u = entries; count-- > 0 && p->status != ADMIN_UNREACHABLE; u++) {
         unsigned mechanisms = mechanisms_of(u, &r);
@@ -212,20 +241,8 @@ static void plan_users(struct apply *p, void *entries, size_t count)
             if (mechanisms & 1u << m)
                 compare_credential(p, u, m, find_credential(&r, u->name, m));
     }
-    const char *own = kclient_login_name(p->a->client->opts.security);
-    for (int32_t i = 0; p->prune[APPLY_USERS] && i < r.results_count; i++) {
-        const char *name = apply_string(p->a, r.results[i].user);
-        json_int_t kept = json_integer_value(json_object_get(wanted, name));
-        if (!kept && own && strcmp(own, name) == 0)
-            (void)apply_check_result(
-                p, admin_failure(p->a, "--prune would delete your own user; add %s to the file", name));
-        enum scram_mechanism last = find_credential(&r, name, SCRAM_SHA_512) ? SCRAM_SHA_512 : SCRAM_SHA_256;
-        for (enum scram_mechanism m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++)
-            if (!(kept & 1 << m) && find_credential(&r, name, m))
-                add(p, NOWHERE, "delete",
-                    &(struct credential){.user = name, .mechanism = m, .is_last = !kept && m == last}, "",
-                    false);
-    }
+    if (p->prune[APPLY_USERS])
+        prune_users(p, &r, wanted);
     json_decref(wanted);
 }
 

@@ -2,6 +2,7 @@
 // Submits plans to the active controller; kraft-admin rebalance.
 #include "tools/kraft-admin/moves/moves.h"
 
+#include "core/base/hmap.h"
 #include "core/base/shell_word.h"
 #include "core/controller/autopilot/autopilot_state.h"
 #include "core/protocol/gen/alter_move_plan_response.h"
@@ -11,8 +12,6 @@
 #include "tools/kraft-admin/session/dry_run.h"
 #include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/session/impact_report.h"
-
-#define PLAN_ATTEMPTS 5 // a plan is computed again if the cluster changed meanwhile
 
 int moves_request(struct admin *a, enum move_plan_action action, struct kp_alter_move_plan_request *out)
 {
@@ -47,15 +46,22 @@ bool moves_are_autopilots(const struct kp_describe_move_plan_response *plan)
     return plan->goals_count > 0;
 }
 
-// The autopilot's plan gives way. Sets *running if the active plan pursues this goal already.
-static int find_goal(struct admin *a, const struct move_goal *goal, bool *running)
+// The autopilot's plan gives way. Sets *running if the active plan pursues this goal already. It may
+// do so as a part of a goal with several topics, which then becomes *name.
+static int find_goal(struct admin *a, const struct move_goal *goal, struct slice *name, bool *running)
 {
     struct kp_describe_move_plan_response plan;
     int status = admin_report(a, moves_describe(a, ADMIN_NEEDED, MOVES_OF_PLAN, &plan));
     if (status != ADMIN_OK || !moves_active(&plan) || moves_are_autopilots(&plan))
         return status;
+    struct hmap goals;
+    hmap_init(&goals, HMAP_SLICE);
+    moves_index_factor_goals(a, &plan, goal->factor, &goals);
+    const struct slice *shared = goal->topic ? hmap_get(&goals, slice_str(goal->topic)) : NULL;
+    hmap_fini(&goals);
+    *name = shared ? *shared : *name;
     for (int32_t i = 0; i < plan.goals_count; i++)
-        *running = *running || slice_equal_str(plan.goals[i], goal->name);
+        *running = *running || slice_equal(plan.goals[i], *name);
     if (!*running && goal->scope == PLANNER_REBALANCE)
         return admin_refused(a, "another plan is moving replicas. Wait for it with 'kraft-admin rebalance "
                                 "--status --wait', or end it with 'kraft-admin rebalance --cancel'.");
@@ -69,11 +75,11 @@ static int submit(struct admin *a, const struct move_goal *goal, struct kp_alter
 {
     struct kp_alter_move_plan_response r = {.error_code = KE_INVALID_UPDATE_VERSION};
     bool running = false;
-    int status = find_goal(a, goal, &running);
     request->goal = slice_str(goal->name);
+    int status = find_goal(a, goal, &request->goal, &running);
     BROKER_LIST_STORE(request, brokers, goal->drain);
     for (int attempt = 0;
-         status == ADMIN_OK && r.error_code == KE_INVALID_UPDATE_VERSION && attempt < PLAN_ATTEMPTS;
+         status == ADMIN_OK && r.error_code == KE_INVALID_UPDATE_VERSION && attempt < MOVES_PLAN_ATTEMPTS;
          attempt++) {
         running = running && attempt == 0;
         if (!running || goal->topic)
@@ -185,7 +191,7 @@ int moves_run(struct admin *a, const struct move_goal *goal)
 
 static struct move_goal factor_goal(struct admin *a, const char *topic, int32_t factor, bool dry_run)
 {
-    return (struct move_goal){.name = arena_printf(&a->arena, MOVE_GOAL_FACTOR "%d for %s", factor, topic),
+    return (struct move_goal){.name = arena_printf(&a->arena, "%s%s", moves_factor_prefix(a, factor), topic),
                               .scope = PLANNER_REQUIRED,
                               .topic = topic,
                               .factor = factor,
@@ -199,35 +205,10 @@ int moves_set_factor(struct admin *a, const char *topic, int32_t factor, bool mi
     return moves_run(a, &goal);
 }
 
-int moves_keep_factor(struct admin *a, const char *topic, int32_t factor)
-{
-    const struct kp_alter_move_plan_request q = {.action = MOVE_PLAN_START,
-                                                 .goal = slice_str(factor_goal(a, topic, factor, false).name),
-                                                 .throttle = -1};
-    struct kp_alter_move_plan_response r;
-    int status = admin_report(a, admin_call_controller(a, ADMIN_NEEDED, KP_API_ALTER_MOVE_PLAN, &q, &r));
-    return status == ADMIN_OK && r.error_code ? admin_refusal(a, q.goal, r.error_code, r.error_message)
-                                              : status;
-}
-
 bool moves_can_set_factor(struct admin *a, const char *topic, int32_t factor)
 {
     const struct move_goal goal = factor_goal(a, topic, factor, true);
     return moves_can_plan(a, &goal);
-}
-
-int moves_start_factor(struct admin *a, const char *topic, int32_t factor, bool dry_run, bool *needed)
-{
-    struct move_goal goal = factor_goal(a, topic, factor, dry_run);
-    goal.min_isr_ordered = true;
-    struct kp_alter_move_plan_request request;
-    json_t *report = json_object();
-    int status = moves_request(a, MOVE_PLAN_START, &request);
-    if (status == ADMIN_OK)
-        status = dry_run ? moves_plan(a, &goal, &request, report) : submit(a, &goal, &request, report);
-    json_decref(report);
-    *needed = request.moves_count > 0;
-    return status == ADMIN_OK && request.partial ? ADMIN_REFUSED : status;
 }
 
 static int show_status(struct admin *a)

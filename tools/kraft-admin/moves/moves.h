@@ -10,6 +10,7 @@
 #include "core/protocol/gen/alter_move_plan_request.h"
 #include "core/protocol/gen/describe_move_plan_response.h"
 #include "tools/kraft-admin/session/inventory.h"
+#include "tools/kraft-admin/session/bulk.h"
 
 // clang-format off
 #define MOVE_OPTIONS \
@@ -18,11 +19,22 @@
     {"concurrency", "N", "partitions copied at a time from or to each broker (default: 8)"}
 // clang-format on
 
+#define MOVES_PLAN_ATTEMPTS 5 // a plan is computed again if the cluster changed meanwhile
+
+// One of several topics whose factor changes. moves_plan fills in all but the name.
+struct move_topic {
+    struct slice name;
+    struct uuid id;
+    int32_t moves; // its partitions that have to move
+};
+
 struct move_goal {
     const char *name;          // shown in the status; identifies a repeated command
     enum planner_scope scope;  // how much may be copied
     struct broker_list drain;  // brokers to empty
     const char *topic;         // whose factor changes or whose partition moves; NULL: plan for all topics
+    struct move_topic *topics; // in place of `topic`, for a factor
+    int32_t topics_count;
     int32_t factor;            // its new replication factor
     partition_id partition;    // the one that moves, if there is a target
     struct broker_list target; // its new replicas; empty: the planner chooses
@@ -53,10 +65,21 @@ bool moves_are_autopilots(const struct kp_describe_move_plan_response *plan);
 int moves_run(struct admin *a, const struct move_goal *goal);
 // The same for a replication factor.
 int moves_set_factor(struct admin *a, const char *topic, int32_t factor, bool min_isr_ordered);
-// Only plans, and submits unless `dry_run`. *needed: some partition has to move. The caller orders
-// min.insync.replicas.
-int moves_start_factor(struct admin *a, const char *topic, int32_t factor, bool dry_run, bool *needed);
 bool moves_can_set_factor(struct admin *a, const char *topic, int32_t factor); // moves_can_plan for that
+
+// moves_factors.c: computes the moves of all these topics. The caller orders min.insync.replicas.
+int moves_plan_factor(struct admin *a, int32_t factor, struct move_topic *topics, int32_t count,
+                      struct kp_alter_move_plan_request *request);
+// Both are like bulk_send with `stops`, for changes that are named after their topics. `what` is the factor,
+// as an int32_t. They validate nothing. The first plans and starts the moves. The second names the factor
+// that a topic has already, so that it no longer follows the cluster.
+struct admin_result moves_send_factors(struct admin *a, const struct bulk *b);
+struct admin_result moves_send_present_factors(struct admin *a, const struct bulk *b);
+const char *moves_factor_prefix(struct admin *a, int32_t factor); // of a goal, before its topics
+// Maps the name of each topic that the plan is bringing to this factor to the slice of its goal.
+struct hmap;
+void moves_index_factor_goals(struct admin *a, const struct kp_describe_move_plan_response *plan,
+                              int32_t factor, struct hmap *goals);
 
 // moves_progress.c
 enum moves_scope {
@@ -74,8 +97,5 @@ static inline bool moves_active(const struct kp_describe_move_plan_response *pla
 {
     return plan->state == MOVE_PLAN_RUNNING || plan->state == MOVE_PLAN_PAUSED;
 }
-
-// Names the factor that the topic has already, so that it no longer follows the cluster.
-int moves_keep_factor(struct admin *a, const char *topic, int32_t factor);
 
 #endif

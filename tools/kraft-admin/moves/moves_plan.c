@@ -86,6 +86,38 @@ static void set_room(struct draft *d, struct planner_broker *brokers)
     }
 }
 
+// The partitions of each topic stay together, and the topics keep their order.
+static struct admin_result choose_topics(struct draft *d, struct move_topic *topics, int32_t count,
+                                         int32_t *partitions)
+{
+    const struct inventory *inv = &d->inventory;
+    struct inventory_partition *chosen =
+        arena_alloc(&d->a->arena, ((size_t)inv->partitions_count + 1) * sizeof *chosen);
+    d->chosen = chosen;
+    *partitions = 0;
+    for (struct move_topic *t = topics; t < topics + count; t++) {
+        const struct inventory_partition *first = inventory_partition(inv, t->name, 0);
+        if (!first)
+            return admin_failure_of_refusal(d->a, t->name, KE_UNKNOWN_TOPIC_OR_PARTITION, SLICE_NULL);
+        *t = (struct move_topic){.name = t->name, .id = first->topic->topic_id};
+        memcpy(chosen + *partitions, first, (size_t)first->topic->partitions_count * sizeof *first);
+        *partitions += first->topic->partitions_count;
+    }
+    return ADMIN_SUCCESS;
+}
+
+static struct admin_result choose_partitions(struct draft *d, int32_t *count)
+{
+    const struct move_goal *goal = d->goal;
+    if (goal->topic)
+        return choose_topics(d, &(struct move_topic){.name = slice_str(goal->topic)}, 1, count);
+    if (goal->topics)
+        return choose_topics(d, goal->topics, goal->topics_count, count);
+    d->chosen = d->inventory.partitions;
+    *count = d->inventory.partitions_count;
+    return ADMIN_SUCCESS;
+}
+
 // A partition that is being reassigned counts as having arrived.
 static struct admin_result make_input(struct draft *d)
 {
@@ -98,17 +130,16 @@ static struct admin_result make_input(struct draft *d)
                                  "broker %d is not registered and holds no replicas; 'kraft-admin brokers "
                                  "list' shows the brokers",
                                  goal->drain.ids[i]);
-    d->chosen = goal->topic ? inventory_partition(inv, slice_str(goal->topic), 0) : inv->partitions;
-    if (!d->chosen)
-        return admin_failure_of_refusal(d->a, slice_str(goal->topic), KE_UNKNOWN_TOPIC_OR_PARTITION,
-                                        SLICE_NULL);
-    int32_t count = goal->topic ? d->chosen->topic->partitions_count : inv->partitions_count;
+    int32_t count;
+    struct admin_result result = choose_partitions(d, &count);
+    if (result.failed)
+        return result;
     struct planner_broker *brokers = arena_alloc(arena, (size_t)inv->brokers_count * sizeof *brokers + 1);
     struct planner_partition *partitions = arena_alloc(arena, (size_t)count * sizeof *partitions + 1);
     for (int32_t i = 0; i < inv->brokers_count; i++) {
         const struct inventory_broker *b = &inv->brokers[i];
         brokers[i] = (struct planner_broker){
-            .id = b->info.broker_id, .rack = b->info.rack, .other_replicas = goal->topic ? b->replicas : 0};
+            .id = b->info.broker_id, .rack = b->info.rack, .other_replicas = b->replicas};
         set_role(goal, &b->info, &brokers[i]);
     }
     set_room(d, brokers);
@@ -122,6 +153,8 @@ static struct admin_result make_input(struct draft *d)
                                        .replicas = broker_list_minus(arena, BROKER_LIST(p->info, replicas),
                                                                      BROKER_LIST(p->info, removing)),
                                        .isr = BROKER_LIST(p->info, isr)};
+        for (int32_t k = 0; k < p->info->replicas_count; k++)
+            brokers[inventory_broker(inv, p->info->replicas[k]) - inv->brokers].other_replicas--;
         if (partitions[i].replicas.count == 0)
             return admin_failure(d->a, SLICE_FMT "-%d is being reassigned to no replicas; cancel that first",
                                  SLICE_ARG(p->topic->name), p->info->partition_index);
@@ -242,10 +275,9 @@ static bool needs_move(const struct draft *d, const struct planner_partition *p,
 }
 
 // A drain or a change of factor that has nothing left to do must not shuffle leaders.
-static bool already_reached(const struct draft *d)
+static bool already_reached(const struct draft *d, int32_t first, int32_t count)
 {
-    for (const struct planner_partition *p = d->input.partitions;
-         p < d->input.partitions + d->input.partitions_count; p++)
+    for (const struct planner_partition *p = d->input.partitions + first; count-- > 0; p++)
         if (p->replicas.count != p->target.count || broker_list_missing(p->replicas, p->target) > 0)
             return false;
     return d->goal->scope != PLANNER_REBALANCE && d->goal->target.count == 0;
@@ -263,13 +295,18 @@ static void collect_moves(struct draft *d, struct kp_alter_move_plan_request *re
 {
     json_t *moves = json_array();
     json_int_t copies = 0, bytes = 0, deferred = 0;
-    bool reached = already_reached(d), partial = false;
+    bool reached = already_reached(d, 0, d->input.partitions_count), partial = false;
+    struct move_topic *topic = NULL;
     request->moves =
         arena_alloc(&d->a->arena, (size_t)d->input.partitions_count * sizeof *request->moves + 1);
     request->moves_count = 0;
     for (int32_t i = 0; i < d->input.partitions_count; i++) {
         struct planner_partition *p = &d->input.partitions[i];
         const partition_info *now = d->chosen[i].info;
+        if (d->goal->topics && now->partition_index == 0) {
+            topic = topic ? topic + 1 : d->goal->topics;
+            reached = already_reached(d, i, d->chosen[i].topic->partitions_count);
+        }
         bool needed = !reached && needs_move(d, p, now);
         bool taken =
             needed && (d->goal->scope != PLANNER_REBALANCE || request->moves_count < REBALANCE_MOVES_MAX);
@@ -281,6 +318,8 @@ static void collect_moves(struct draft *d, struct kp_alter_move_plan_request *re
             p->target = p->replicas;
             continue;
         }
+        if (topic)
+            topic->moves++;
         struct kp_alter_move_plan_request_move *m = &request->moves[request->moves_count++];
         *m = (struct kp_alter_move_plan_request_move){.topic_id = d->chosen[i].topic->topic_id,
                                                       .partition_index = now->partition_index,
@@ -380,8 +419,12 @@ static int forecast_disks(struct draft *d)
     struct broker_list *targets = arena_alloc(arena, (size_t)inv->partitions_count * sizeof *targets + 1);
     for (int32_t i = 0; i < inv->partitions_count; i++)
         targets[i] = BROKER_LIST(inv->partitions[i].info, replicas);
-    for (size_t i = 0; i < count; i++)
-        targets[&d->chosen[i] - inv->partitions] = d->input.partitions[i].target;
+    for (size_t i = 0; i < count; i++) {
+        const struct inventory_partition *p = &d->chosen[i];
+        if (d->chosen != inv->partitions)
+            p = inventory_partition(inv, p->topic->name, p->info->partition_index);
+        targets[p - inv->partitions] = d->input.partitions[i].target;
+    }
     for (int32_t i = 0; i < inv->brokers_count; i++)
         disk_forecast_release(&d->forecasts[i], targets);
     return ADMIN_OK;

@@ -144,18 +144,47 @@ static int quotas_list(struct admin *a)
     return admin_print(a, rows, &view);
 }
 
-int quotas_send(struct admin *a, quota_alteration *change, bool validate_only)
+// Apache Kafka returns the entities, and the parts of each, in any order.
+static bool is_answer_to(const struct kp_alter_client_quotas_response_entry_data *answer,
+                         const quota_alteration *asked)
 {
-    struct kp_alter_client_quotas_request q = {
-        .entries = change, .entries_count = 1, .validate_only = validate_only};
+    int32_t same = 0;
+    for (int32_t i = 0; i < asked->entity_count; i++)
+        for (int32_t k = 0; k < answer->entity_count; k++)
+            same +=
+                slice_equal(asked->entity[i].entity_name, answer->entity[k].entity_name) &&
+                slice_is_null(asked->entity[i].entity_name) == slice_is_null(answer->entity[k].entity_name) &&
+                slice_equal(asked->entity[i].entity_type, answer->entity[k].entity_type);
+    return same == asked->entity_count && same == answer->entity_count;
+}
+
+static int send_alterations(struct admin *a, const struct bulk *b, int32_t *throttle_ms)
+{
+    struct kp_alter_client_quotas_request q = {.entries =
+                                                   arena_alloc(&a->arena, b->count * sizeof *q.entries),
+                                               .entries_count = (int32_t)b->count,
+                                               .validate_only = b->validate_only};
     struct kp_alter_client_quotas_response r;
-    int rc = admin_call(a, KP_API_ALTER_CLIENT_QUOTAS, &q, &r);
-    if (rc)
-        return admin_failed(a, rc);
-    for (int32_t i = 0; i < r.entries_count; i++)
-        if (r.entries[i].error_code)
-            return admin_refusal(a, SLICE_LIT("quotas"), r.entries[i].error_code, r.entries[i].error_message);
-    return ADMIN_OK;
+    for (size_t i = 0; i < b->count; i++)
+        q.entries[i] = *(const quota_alteration *)b->changes[i]->what;
+    int rc = admin_call_within(a, b->patience, KP_API_ALTER_CLIENT_QUOTAS, &q, &r);
+    if (rc != 0)
+        return rc;
+    *throttle_ms = r.throttle_time_ms;
+    for (int32_t i = 0; i < r.entries_count; i++) {
+        size_t at = 0;
+        while (at < b->count &&
+               (b->changes[at]->state != BULK_OPEN || !is_answer_to(&r.entries[i], &q.entries[at])))
+            at++;
+        if (at < b->count)
+            bulk_answer(a, b->changes[at], r.entries[i].error_code, r.entries[i].error_message);
+    }
+    return 0;
+}
+
+struct admin_result quotas_send(struct admin *a, const struct bulk *b)
+{
+    return bulk_send(a, &(struct bulk_api){.send = send_alterations}, b);
 }
 
 static bool has_quota(const struct kp_describe_client_quotas_response *r, struct slice key)
@@ -171,7 +200,8 @@ static int alter(struct admin *a, quota_alteration *change,
                  const struct kp_describe_client_quotas_response *before, const struct view *view)
 {
     bool dry_run = args_flag(&a->args, "dry-run");
-    int status = quotas_send(a, change, dry_run);
+    const struct bulk one = bulk_of_one(a, SLICE_LIT("quotas"), change, dry_run);
+    int status = admin_report(a, bulk_failures(&one, quotas_send(a, &one)));
     if (status != ADMIN_OK)
         return status;
     json_t *rows = json_array();

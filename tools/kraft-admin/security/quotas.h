@@ -5,7 +5,7 @@
 
 #include "core/protocol/gen/alter_client_quotas_request.h"
 #include "core/protocol/gen/describe_client_quotas_response.h"
-#include "tools/kraft-admin/session/admin.h"
+#include "tools/kraft-admin/session/bulk.h"
 
 #define QUOTAS_DEFAULT_NAME "<default>"
 
@@ -13,7 +13,8 @@ typedef struct kp_alter_client_quotas_request_entry_data quota_alteration;
 
 // The entities come in their order of precedence.
 struct admin_result quotas_describe_all(struct admin *a, struct kp_describe_client_quotas_response *r);
-int quotas_send(struct admin *a, quota_alteration *change, bool validate_only); // ADMIN_OK or an exit code
+// bulk_send for changes whose `what` is a quota_alteration.
+struct admin_result quotas_send(struct admin *a, const struct bulk *b);
 // Warns of each part of the entity that can match nothing.
 void quotas_warn_if_void(struct admin *a, const quota_alteration *change);
 

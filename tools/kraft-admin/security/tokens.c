@@ -23,6 +23,7 @@
 #include "tools/kraft-admin/session/dry_run.h"
 #include "tools/kraft-admin/session/impact_report.h"
 #include "tools/kraft-admin/text/units.h"
+#include "tools/kraft-admin/session/bulk.h"
 
 typedef struct kp_describe_delegation_token_response_described_delegation_token described_token;
 
@@ -255,19 +256,38 @@ static int tokens_expire(struct admin *a)
               : print_change(a, r.error_code, r.expiry_timestamp_ms, q.expiry_time_period_ms < 0);
 }
 
-void tokens_of_user(struct admin *a, struct slice user, struct kp_describe_delegation_token_response *out)
+// The answer also has the tokens that the user may only renew.
+static void take_own(struct admin *a, const struct kp_describe_delegation_token_response *all,
+                     struct slice user, struct kp_describe_delegation_token_response *out)
 {
-    struct kp_describe_delegation_token_request_describe_delegation_token_owner only = {
-        .principal_type = SLICE_LIT("User"), .principal_name = user};
-    struct kp_describe_delegation_token_request q = {.owners = &only, .owners_count = 1};
-    if (admin_call(a, KP_API_DESCRIBE_DELEGATION_TOKEN, &q, out) != 0 || out->error_code != KE_NONE)
-        out->tokens_count = 0;
-    int32_t kept = 0;
-    for (int32_t i = 0; i < out->tokens_count; i++) // the answer also has those that it may only renew
-        if (slice_equal(out->tokens[i].principal_name, user) ||
-            slice_equal(out->tokens[i].token_requester_principal_name, user))
-            out->tokens[kept++] = out->tokens[i];
-    out->tokens_count = kept;
+    struct strbuf own = {0};
+    for (const described_token *t = all->tokens; t < all->tokens + all->tokens_count; t++)
+        if (slice_equal(t->principal_name, user) || slice_equal(t->token_requester_principal_name, user))
+            strbuf_add(&own, t, sizeof *t);
+    out->tokens = arena_dup(&a->arena, strbuf_text(&own), own.len + 1);
+    out->tokens_count = (int32_t)(own.len / sizeof *out->tokens);
+    strbuf_fini(&own);
+}
+
+struct kp_describe_delegation_token_response *tokens_of_users(struct admin *a, const struct slice *users,
+                                                              size_t count)
+{
+    struct kp_describe_delegation_token_response *out = arena_zalloc(&a->arena, (count + 1) * sizeof *out);
+    for (size_t first = 0; first < count; first += BULK_CHANGES_MAX) {
+        struct kp_describe_delegation_token_request_describe_delegation_token_owner owners[BULK_CHANGES_MAX] =
+            {0};
+        struct kp_describe_delegation_token_request q = {.owners = owners};
+        struct kp_describe_delegation_token_response r;
+        for (size_t i = first; i < count && q.owners_count < BULK_CHANGES_MAX; i++) {
+            owners[q.owners_count].principal_type = SLICE_LIT("User");
+            owners[q.owners_count++].principal_name = users[i];
+        }
+        if (admin_call(a, KP_API_DESCRIBE_DELEGATION_TOKEN, &q, &r) != 0 || r.error_code != KE_NONE)
+            break;
+        for (size_t i = first; i < first + (size_t)q.owners_count; i++)
+            take_own(a, &r, users[i], &out[i]);
+    }
+    return out;
 }
 
 void tokens_report_end(struct admin *a, const struct kp_describe_delegation_token_response *tokens)

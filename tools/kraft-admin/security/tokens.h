@@ -6,8 +6,10 @@
 #include "core/protocol/gen/describe_delegation_token_response.h"
 #include "tools/kraft-admin/session/admin.h"
 
-// The tokens that the user owns or has requested, as far as the caller may see them. Never fails.
-void tokens_of_user(struct admin *a, struct slice user, struct kp_describe_delegation_token_response *out);
+// For each of the users, the tokens that it owns or has requested, as far as the caller may see them. Never
+// fails. The array is in the command's arena.
+struct kp_describe_delegation_token_response *tokens_of_users(struct admin *a, const struct slice *users,
+                                                              size_t count);
 // After the user's deletion, says of each whether it has ended. The controllers of Apache Kafka keep
 // them, so it tries to expire them first.
 void tokens_report_end(struct admin *a, const struct kp_describe_delegation_token_response *tokens);

@@ -6,10 +6,8 @@
 #include <unistd.h>
 
 #include "core/base/unicode.h"
-#include "core/protocol/gen/alter_user_scram_credentials_request.h"
 #include "core/protocol/gen/alter_user_scram_credentials_response.h"
 #include "core/protocol/gen/describe_user_scram_credentials_request.h"
-#include "core/protocol/gen/describe_user_scram_credentials_response.h"
 #include "core/security/void_rules.h"
 #include "tools/cli/named_file.h"
 #include "tools/kraft-admin/session/asking.h"
@@ -28,11 +26,12 @@ static json_t *credential_row(struct slice user, int mechanism)
                      known ? scram_mechanism_name((enum scram_mechanism)mechanism) : "UNKNOWN");
 }
 
-int32_t users_count_tokens(struct admin *a, struct slice user)
+const listed_credential *users_find_credential(const listed_user *user, enum scram_mechanism mechanism)
 {
-    struct kp_describe_delegation_token_response tokens;
-    tokens_of_user(a, user, &tokens);
-    return tokens.tokens_count;
+    for (int32_t i = 0; user && i < user->credential_infos_count; i++)
+        if (user->credential_infos[i].mechanism == (int8_t)mechanism)
+            return &user->credential_infos[i];
+    return NULL;
 }
 
 // Prints the credentials that --user and --mechanism select.
@@ -61,9 +60,9 @@ static int print_credentials(struct admin *a, const struct view *view)
                 json_array_append(rows, row);
             if (selected && args_flag(&a->args, "dry-run")) {
                 bool is_last = (int32_t)json_array_size(rows) == r.results[i].credential_infos_count;
-                struct impact_change change = {IMPACT_LOGIN, r.results[i].user, .mechanism = mechanism,
-                                               .amount =
-                                                   is_last ? users_count_tokens(a, r.results[i].user) : 0};
+                struct impact_change change = {
+                    IMPACT_LOGIN, r.results[i].user, .mechanism = mechanism,
+                    .amount = is_last ? tokens_of_users(a, &r.results[i].user, 1)->tokens_count : 0};
                 impact_report_add(a, &change, row);
             }
             json_decref(row);
@@ -83,113 +82,117 @@ static int users_list(struct admin *a)
 
 // Salted passwords cannot be compared. With this tag, the controller sees whether the password stays the
 // same.
-static void add_proof(struct admin *a, const char *password,
-                      struct kp_alter_user_scram_credentials_request_scram_credential_upsertion *u)
+static void add_proof(struct admin *a, const char *password, const listed_credential *now,
+                      credential_change *u)
 {
-    struct kp_describe_user_scram_credentials_request_user_name only = {.name = u->name};
-    struct kp_describe_user_scram_credentials_request q = {.users = &only, .users_count = 1};
-    struct kp_describe_user_scram_credentials_response r;
-    kp_tag_add(&q.unknown_tags, KP_TAG_SCRAM_KEY, SLICE_LIT(""), &a->arena);
-    if (!trial_is_possible(a) || admin_call(a, KP_API_DESCRIBE_USER_SCRAM_CREDENTIALS, &q, &r) != 0 ||
-        r.results_count != 1)
-        return;
     enum scram_mechanism mechanism = (enum scram_mechanism)u->mechanism;
-    for (int32_t i = 0; i < r.results[0].credential_infos_count; i++) {
-        const struct kp_describe_user_scram_credentials_response_credential_info *now =
-            &r.results[0].credential_infos[i];
-        struct slice salt = kp_tag_get_scram_check(&now->unknown_tags).salt;
-        uint8_t salted[SCRAM_KEY_BYTES_MAX];
-        struct scram_keys *keys = arena_alloc(&a->arena, sizeof *keys);
-        if (now->mechanism != u->mechanism || slice_is_null(salt) || now->iterations > SCRAM_ITERATIONS_MAX)
-            continue;
-        if (scram_salt_password(mechanism, slice_str(password), salt, now->iterations, salted) &&
-            scram_derive_keys(mechanism, salted, keys))
-            kp_tag_add(&u->unknown_tags, KP_TAG_SCRAM_KEY, slice_of(keys->stored_key, keys->len), &a->arena);
-        return;
-    }
+    struct slice salt = kp_tag_get_scram_check(&now->unknown_tags).salt;
+    uint8_t salted[SCRAM_KEY_BYTES_MAX];
+    struct scram_keys *keys = arena_alloc(&a->arena, sizeof *keys);
+    if (!slice_is_null(salt) && now->iterations <= SCRAM_ITERATIONS_MAX &&
+        scram_salt_password(mechanism, slice_str(password), salt, now->iterations, salted) &&
+        scram_derive_keys(mechanism, salted, keys))
+        kp_tag_add(&u->unknown_tags, KP_TAG_SCRAM_KEY, slice_of(keys->stored_key, keys->len), &a->arena);
 }
 
-// The request for one credential, in the admin's arena.
-static int build_change(struct admin *a, struct slice user, enum scram_mechanism mechanism,
-                        const char *password, int iterations,
-                        struct kp_alter_user_scram_credentials_request *q)
+struct admin_result users_set_password(struct admin *a, credential_change *change, const char *password,
+                                       const listed_credential *now)
 {
-    *q = (struct kp_alter_user_scram_credentials_request){0};
-    force_if_asked(a, &q->unknown_tags);
-    if (!password) {
-        q->deletions = arena_zalloc(&a->arena, sizeof *q->deletions);
-        q->deletions->name = user;
-        q->deletions->mechanism = (int8_t)mechanism;
-        q->deletions_count = 1;
-        return ADMIN_OK;
-    }
+    enum scram_mechanism mechanism = (enum scram_mechanism)change->mechanism;
     uint8_t *salt = arena_alloc(&a->arena, SALT_BYTES), *salted = arena_alloc(&a->arena, SCRAM_KEY_BYTES_MAX);
+    change->salt = slice_of(salt, SALT_BYTES);
+    change->salted_password = slice_of(salted, scram_key_bytes(mechanism));
     if (getentropy(salt, SALT_BYTES) != 0 ||
-        !scram_salt_password(mechanism, slice_str(password), slice_of(salt, SALT_BYTES), iterations, salted))
-        return admin_refused(a, "the password could not be hashed");
-    q->upsertions = arena_alloc(&a->arena, sizeof *q->upsertions);
-    *q->upsertions = (struct kp_alter_user_scram_credentials_request_scram_credential_upsertion){
-        .name = user,
-        .mechanism = (int8_t)mechanism,
-        .iterations = iterations,
-        .salt = {salt, SALT_BYTES},
-        .salted_password = {salted, scram_key_bytes(mechanism)}};
-    q->upsertions_count = 1;
-    add_proof(a, password, q->upsertions);
-    return ADMIN_OK;
+        !scram_salt_password(mechanism, slice_str(password), change->salt, change->iterations, salted))
+        return admin_failure(a, "the password could not be hashed");
+    if (now)
+        add_proof(a, password, now, change);
+    return ADMIN_SUCCESS;
 }
 
-int users_try(struct admin *a, struct slice user, enum scram_mechanism mechanism, const char *password,
-              int iterations)
+static struct kp_alter_user_scram_credentials_request
+request_of(struct admin *a, struct bulk_change *const *changes, size_t count)
 {
-    struct kp_alter_user_scram_credentials_request q;
-    if (!trial_is_possible(a))
-        return ADMIN_OK;
-    int status = build_change(a, user, mechanism, password, iterations, &q);
-    if (status == ADMIN_OK)
-        trial_add(a, KP_API_ALTER_USER_SCRAM_CREDENTIALS, &q, user);
-    return status;
+    struct kp_alter_user_scram_credentials_request q = {
+        .deletions = arena_zalloc(&a->arena, count * sizeof *q.deletions),
+        .upsertions = arena_alloc(&a->arena, count * sizeof *q.upsertions)};
+    force_if_asked(a, &q.unknown_tags);
+    for (size_t i = 0; i < count; i++) {
+        const credential_change *change = changes[i]->what;
+        if (change->salted_password.len > 0) {
+            q.upsertions[q.upsertions_count++] = *change;
+        } else {
+            q.deletions[q.deletions_count].name = change->name;
+            q.deletions[q.deletions_count++].mechanism = change->mechanism;
+        }
+    }
+    return q;
 }
 
-// The tokens that end if the credential is deleted.
-static void find_ending_tokens(struct admin *a, struct slice user, int mechanism,
-                               struct kp_describe_delegation_token_response *tokens)
+// The user's credentials with their salts. Empty if the broker does not tell.
+static listed_user describe_user(struct admin *a, struct slice user)
 {
-    tokens_of_user(a, user, tokens);
-    if (tokens->tokens_count == 0)
-        return;
     struct kp_describe_user_scram_credentials_request_user_name only = {.name = user};
     struct kp_describe_user_scram_credentials_request q = {.users = &only, .users_count = 1};
     struct kp_describe_user_scram_credentials_response r;
-    if (admin_call(a, KP_API_DESCRIBE_USER_SCRAM_CREDENTIALS, &q, &r) != 0 || r.results_count != 1 ||
-        r.results->credential_infos_count != 1 || r.results->credential_infos->mechanism != mechanism)
-        tokens->tokens_count = 0;
+    kp_tag_add(&q.unknown_tags, KP_TAG_SCRAM_KEY, SLICE_LIT(""), &a->arena);
+    if (admin_call(a, KP_API_DESCRIBE_USER_SCRAM_CREDENTIALS, &q, &r) != 0 || r.results_count != 1)
+        return (listed_user){0};
+    return r.results[0];
 }
 
-int users_alter(struct admin *a, struct slice user, enum scram_mechanism mechanism, const char *password,
-                int iterations, json_t *rows)
+// For each deletion of the request, the tokens that end with it.
+static struct kp_describe_delegation_token_response *
+find_ending_tokens(struct admin *a, const struct kp_alter_user_scram_credentials_request *q)
 {
-    struct kp_alter_user_scram_credentials_request q;
+    struct slice users[BULK_CHANGES_MAX];
+    for (int32_t i = 0; i < q->deletions_count; i++)
+        users[i] = q->deletions[i].name;
+    struct kp_describe_delegation_token_response *tokens =
+        tokens_of_users(a, users, (size_t)q->deletions_count);
+    for (int32_t i = 0; i < q->deletions_count; i++) {
+        if (tokens[i].tokens_count == 0)
+            continue;
+        const listed_user now = describe_user(a, users[i]);
+        if (now.credential_infos_count != 1 || now.credential_infos->mechanism != q->deletions[i].mechanism)
+            tokens[i].tokens_count = 0;
+    }
+    return tokens;
+}
+
+static int send_credentials(struct admin *a, const struct bulk *b, int32_t *throttle_ms)
+{
+    const struct kp_alter_user_scram_credentials_request q = request_of(a, b->changes, b->count);
     struct kp_alter_user_scram_credentials_response r;
-    int status = build_change(a, user, mechanism, password, iterations, &q);
-    if (status != ADMIN_OK)
-        return status;
-    struct kp_describe_delegation_token_response tokens = {0};
-    if (!password)
-        find_ending_tokens(a, user, (int)mechanism, &tokens);
-    int rc = admin_call(a, KP_API_ALTER_USER_SCRAM_CREDENTIALS, &q, &r);
-    if (rc)
-        return admin_failed(a, rc);
-    if (r.results_count != 1)
-        return admin_refused(a, "the response has no result for the user");
-    admin_settle_repeated(a, &r.results[0].error_code, KE_RESOURCE_NOT_FOUND);
-    if (r.results[0].error_code == KE_RESOURCE_NOT_FOUND)
-        return ADMIN_OK;
-    if (r.results[0].error_code != KE_NONE)
-        return admin_refusal(a, user, r.results[0].error_code, r.results[0].error_message);
-    json_array_append_new(rows, credential_row(user, mechanism));
-    tokens_report_end(a, &tokens);
-    return ADMIN_OK;
+    const struct kp_describe_delegation_token_response *tokens = find_ending_tokens(a, &q);
+    int rc = admin_call_within(a, b->patience, KP_API_ALTER_USER_SCRAM_CREDENTIALS, &q, &r);
+    if (rc != 0)
+        return rc;
+    *throttle_ms = r.throttle_time_ms;
+    for (int32_t i = 0; i < r.results_count; i++) {
+        struct kp_alter_user_scram_credentials_response_alter_user_scram_credentials_result *u =
+            &r.results[i];
+        struct bulk_change *c = bulk_find(b, u->user);
+        admin_settle_repeated(a, &u->error_code, KE_RESOURCE_NOT_FOUND);
+        bulk_answer(a, c, u->error_code == KE_RESOURCE_NOT_FOUND ? KE_NONE : u->error_code, u->error_message);
+        if (c && u->error_code == KE_NONE)
+            c->answer = u;
+    }
+    for (int32_t i = 0; i < q.deletions_count; i++)
+        if (bulk_find(b, q.deletions[i].name)->answer)
+            tokens_report_end(a, &tokens[i]);
+    return 0;
+}
+
+struct admin_result users_send(struct admin *a, const struct bulk *b)
+{
+    if (!b->validate_only)
+        return bulk_send(a, &(struct bulk_api){.send = send_credentials}, b);
+    for (size_t i = 0; i < b->count; i++) {
+        const struct kp_alter_user_scram_credentials_request q = request_of(a, &b->changes[i], 1);
+        trial_add(a, KP_API_ALTER_USER_SCRAM_CREDENTIALS, &q, b->changes[i]->name);
+    }
+    return ADMIN_SUCCESS;
 }
 
 static bool is_selected(struct admin *a, enum scram_mechanism m)
@@ -197,33 +200,51 @@ static bool is_selected(struct admin *a, enum scram_mechanism m)
     return !args_value(&a->args, "mechanism") || args_is(&a->args, "mechanism", scram_mechanism_name(m));
 }
 
-// Before the first change, so that a refusal leaves both credentials as they were.
-static int check_each_mechanism(struct admin *a, const char *user, const char *password, int iterations)
+// The changes of one user, for the mechanisms that --mechanism selects.
+struct user_changes {
+    const char *user;
+    credential_change items[2];
+    size_t count;
+};
+
+// Before the first change, so that a refusal leaves both credentials as they were. `password` NULL: delete.
+static int check_each_mechanism(struct admin *a, struct user_changes *u, const char *password, int iterations)
 {
-    int status = ADMIN_OK;
-    for (enum scram_mechanism m = SCRAM_SHA_256; status == ADMIN_OK && m <= SCRAM_SHA_512; m++)
-        if (is_selected(a, m))
-            status = users_try(a, slice_str(user), m, password, iterations);
-    return status ? status : trial_run(a);
+    const listed_user now = password ? describe_user(a, slice_str(u->user)) : (listed_user){0};
+    struct admin_result result = ADMIN_SUCCESS;
+    for (enum scram_mechanism m = SCRAM_SHA_256; !result.failed && m <= SCRAM_SHA_512; m++) {
+        if (!is_selected(a, m))
+            continue;
+        credential_change *c = &u->items[u->count++];
+        *c =
+            (credential_change){.name = slice_str(u->user), .mechanism = (int8_t)m, .iterations = iterations};
+        const struct bulk one = bulk_of_one(a, c->name, c, true);
+        if (password)
+            result = users_set_password(a, c, password, users_find_credential(&now, m));
+        if (!result.failed)
+            result = users_send(a, &one);
+    }
+    return result.failed ? admin_report(a, result) : trial_run(a);
 }
 
 // A request can change only one credential of a user.
-static int alter_each_mechanism(struct admin *a, const char *user, const char *password, int iterations)
+static int alter_each_mechanism(struct admin *a, const struct user_changes *u, const struct view *view)
 {
-    const struct view view = {.line = password ? "set the {mechanism} credential of {user}"
-                                               : "deleted the {mechanism} credential of {user}"};
     json_t *rows = json_array();
     int status = ADMIN_OK;
-    for (enum scram_mechanism m = SCRAM_SHA_256; status == ADMIN_OK && m <= SCRAM_SHA_512; m++)
-        if (is_selected(a, m))
-            status = users_alter(a, slice_str(user), m, password, iterations, rows);
+    for (const credential_change *c = u->items; status == ADMIN_OK && c < u->items + u->count; c++) {
+        const struct bulk one = bulk_of_one(a, c->name, c, false);
+        status = admin_report(a, bulk_failures(&one, users_send(a, &one)));
+        if (one.changes[0]->answer)
+            json_array_append_new(rows, credential_row(c->name, c->mechanism));
+    }
     if (json_array_size(rows) > 0) {
-        (void)admin_print(a, rows, &view);
+        (void)admin_print(a, rows, view);
         return status;
     }
     json_decref(rows);
     return status ? status
-                  : admin_refusal(a, slice_str(user), KE_RESOURCE_NOT_FOUND,
+                  : admin_refusal(a, slice_str(u->user), KE_RESOURCE_NOT_FOUND,
                                   SLICE_LIT("there is no such credential"));
 }
 
@@ -292,7 +313,9 @@ void users_warn_if_void(struct admin *a, const char *field, struct slice name)
 
 static int users_set(struct admin *a)
 {
+    static const struct view view = {.line = "set the {mechanism} credential of {user}"};
     const char *user = admin_need(a, "user"), *password = "";
+    struct user_changes changes = {.user = user};
     int64_t iterations;
     if (!user)
         return ADMIN_USAGE;
@@ -308,24 +331,25 @@ static int users_set(struct admin *a)
     if (!*password || strlen(password) > USERS_PASSWORD_BYTES_MAX)
         return admin_usage(a, "give a password of 1 to %d bytes on standard input or in --password-file",
                            USERS_PASSWORD_BYTES_MAX);
-    status = check_each_mechanism(a, user, password, (int)iterations);
+    status = check_each_mechanism(a, &changes, password, (int)iterations);
     const char *only = args_value(&a->args, "mechanism");
     if (status == ADMIN_OK && admin_is_dry(a))
         return dry_run_would(a, "set the password of %s for %s, in place of any that it has", user,
                              only ? only : "both SCRAM mechanisms");
-    return status ? status : alter_each_mechanism(a, user, password, (int)iterations);
+    return status ? status : alter_each_mechanism(a, &changes, &view);
 }
 
 static int users_delete(struct admin *a)
 {
     static const struct view preview = {.line = "would delete the {mechanism} credential of {user}"};
-    const char *user = admin_need(a, "user");
-    int status = user ? check_each_mechanism(a, user, NULL, 0) : ADMIN_USAGE;
+    static const struct view view = {.line = "deleted the {mechanism} credential of {user}"};
+    struct user_changes changes = {.user = admin_need(a, "user")};
+    int status = changes.user ? check_each_mechanism(a, &changes, NULL, 0) : ADMIN_USAGE;
     if (status)
         return status;
     if (args_flag(&a->args, "dry-run"))
         return print_credentials(a, &preview);
-    return alter_each_mechanism(a, user, NULL, 0);
+    return alter_each_mechanism(a, &changes, &view);
 }
 
 static const struct args_option list_options[] = {

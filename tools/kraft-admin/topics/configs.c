@@ -17,6 +17,7 @@
 #include "tools/kraft-admin/topics/impact_facts.h"
 
 #define TOPICS_PER_REQUEST 200 // each has about 50 configs
+#define UNDO_RECORDS 20        // that a lowered retention may add
 #define SOURCE_TOPIC 1         // where a value comes from, as DescribeConfigs says it
 #define SOURCE_CLUSTER 3
 #define SOURCE_GROUP 8
@@ -402,6 +403,39 @@ int configs_send(struct admin *a,
             return admin_refusal(a, name.len ? name : SLICE_LIT("all brokers"), r.responses[i].error_code,
                                  r.responses[i].error_message);
     return ADMIN_OK;
+}
+
+static struct bulk_size size_of_changes(const struct bulk_change *c)
+{
+    const config_changes *changes = c->what;
+    struct bulk_size size = {.records = UNDO_RECORDS + (size_t)changes->configs_count};
+    for (int32_t i = 0; i < changes->configs_count; i++)
+        size.bytes += changes->configs[i].name.len + changes->configs[i].value.len;
+    return size;
+}
+
+static int send_for_topics(struct admin *a, const struct bulk *b, int32_t *throttle_ms)
+{
+    struct kp_incremental_alter_configs_request q = {
+        .resources = arena_alloc(&a->arena, b->count * sizeof *q.resources),
+        .resources_count = (int32_t)b->count,
+        .validate_only = b->validate_only};
+    struct kp_incremental_alter_configs_response r;
+    for (size_t i = 0; i < b->count; i++)
+        q.resources[i] = *(const config_changes *)b->changes[i]->what;
+    int rc = admin_call_within(a, b->patience, KP_API_INCREMENTAL_ALTER_CONFIGS, &q, &r);
+    if (rc != 0)
+        return rc;
+    *throttle_ms = r.throttle_time_ms;
+    for (int32_t i = 0; i < r.responses_count; i++)
+        bulk_answer(a, bulk_find(b, r.responses[i].resource_name), r.responses[i].error_code,
+                    r.responses[i].error_message);
+    return 0;
+}
+
+struct admin_result configs_send_for_topics(struct admin *a, const struct bulk *b)
+{
+    return bulk_send(a, &(struct bulk_api){size_of_changes, send_for_topics}, b);
 }
 
 int configs_from_options(struct admin *a, int8_t type, const char *name, const char *set, const char *unset,

@@ -4,7 +4,7 @@
 #define KRAFT_TOOLS_ADMIN_CONFIGS_H
 
 #include "core/metadata/image.h" // the resource types
-#include "tools/kraft-admin/session/admin.h"
+#include "tools/kraft-admin/session/bulk.h"
 
 #define CONFIGS_OP_SET 0 // operations of IncrementalAlterConfigs
 #define CONFIGS_OP_DELETE 1
@@ -14,6 +14,8 @@ struct kp_incremental_alter_configs_request_alter_configs_resource;
 int configs_send(struct admin *a,
                  struct kp_incremental_alter_configs_request_alter_configs_resource *resource,
                  bool validate_only);
+// bulk_send for changes that are named after their topics. `what` is an alter_configs_resource.
+struct admin_result configs_send_for_topics(struct admin *a, const struct bulk *b);
 
 // Reads the KEY=VALUE of each option `set`, and the KEY to take back of each option `unset`. ADMIN_OK or an
 // exit code.

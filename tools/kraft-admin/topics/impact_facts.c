@@ -42,7 +42,8 @@ struct survey {
 struct batch {
     listed_topic topics[BATCH_TOPICS];
     struct impact_change changes[BATCH_TOPICS];
-    json_t *rows[BATCH_TOPICS]; // as for impact_report_add
+    json_t *rows[BATCH_TOPICS];                     // as for impact_report_add
+    const struct config_edits *edits[BATCH_TOPICS]; // of IMPACT_CONFIGS
     size_t count;
 };
 
@@ -61,6 +62,23 @@ static bool survey_begin(struct survey *s, struct admin *a, const char *topic)
         s->metadata = (struct kp_metadata_response){0};
     s->silent = arena_zalloc(&a->arena, (size_t)s->metadata.brokers_count * sizeof *s->silent + 1);
     return listed;
+}
+
+// For the topics that `q` names. find_topic then tells which of them could be read.
+static void survey_begin_named(struct survey *s, struct admin *a, const struct kp_metadata_request *q)
+{
+    *s = (struct survey){.a = a, .patience = FACT_PATIENCE};
+    if (admin_call_within(a, s->patience, KP_API_METADATA, q, &s->metadata) != 0)
+        s->metadata = (struct kp_metadata_response){0};
+    s->silent = arena_zalloc(&a->arena, ((size_t)s->metadata.brokers_count + 1) * sizeof *s->silent);
+}
+
+static const listed_topic *find_topic(const struct survey *s, struct slice name)
+{
+    for (const listed_topic *t = s->metadata.topics; t < s->metadata.topics + s->metadata.topics_count; t++)
+        if (slice_equal(t->name, name))
+            return t->error_code == KE_NONE ? t : NULL;
+    return NULL;
 }
 
 // `broker` is an index into the metadata's brokers.
@@ -335,7 +353,7 @@ static bool needs_broker_keys(const struct config_edits *edits)
 }
 
 static void ask_for_configs(struct survey *s, struct kclient_calls *calls, int32_t broker,
-                            const struct batch *b, const struct config_edits *edits)
+                            const struct batch *b)
 {
     // These are not among the synonyms of a topic's keys; the last two only on Apache Kafka.
     struct slice broker_keys[] = {SLICE_LIT(CLEANUP_PAUSED_KEY), SLICE_LIT("log.retention.minutes"),
@@ -352,7 +370,10 @@ static void ask_for_configs(struct survey *s, struct kclient_calls *calls, int32
                 .configuration_keys_count = -1};
     if (q.resources_count == 0)
         return;
-    if (needs_broker_keys(edits))
+    bool with_broker_keys = false;
+    for (size_t i = 0; i < b->count; i++)
+        with_broker_keys |= needs_broker_keys(b->edits[i]);
+    if (with_broker_keys)
         q.resources[q.resources_count++] = (struct kp_describe_configs_request_describe_configs_resource){
             .resource_type = CONFIG_RESOURCE_BROKER,
             .resource_name = slice_str(arena_printf(calls->arena, "%d", id)),
@@ -414,31 +435,44 @@ static void fetch_uncounted(struct survey *s, struct impact_change *c)
 }
 
 // `only` is the broker whose own defaults change, or else negative.
+static void report_edits(struct survey *s, struct batch *b, int64_t only)
+{
+    struct kclient_calls calls = {.arena = &s->a->arena};
+    for (int32_t i = 0; i < s->metadata.brokers_count; i++)
+        if (only < 0 || s->metadata.brokers[i].node_id == only)
+            ask_for_configs(s, &calls, i, b);
+    (void)run_calls(s, &calls);
+    for (size_t i = 0; i < b->count; i++) {
+        struct impact_change *c = &b->changes[i];
+        bool told = false;
+        for (const struct kclient_node_call *call = calls.first; call; call = call->next)
+            told |= compare_on(s, call, b->edits[i], c->subject, &c->cleanup);
+        c->cleanup.unknown = !told;
+        c->cleanup.min_isr.alone = cleanup_change_is_only_min_isr(b->edits[i]);
+        if (c->cleanup.min_isr.after > 0)
+            fetch_uncounted(s, c);
+    }
+    fetch_and_report(s, b);
+}
+
+static void add_edits(struct survey *s, struct batch *b, const listed_topic *t,
+                      const struct config_edits *edits)
+{
+    b->edits[b->count] = edits;
+    (void)add_topic(s, b, t, (struct impact_change){.kind = IMPACT_CONFIGS}, NULL);
+}
+
+// For all topics of the survey.
 static void report_configs(struct survey *s, const struct config_edits *edits, int64_t only)
 {
     struct arena kept = s->a->arena; // the answers about thousands of topics must not add up
     arena_init(&s->a->arena);
     for (int32_t next = 0; next < s->metadata.topics_count; arena_reset(&s->a->arena)) {
         struct batch b = {0};
-        struct kclient_calls calls = {.arena = &s->a->arena};
         for (; next < s->metadata.topics_count && b.count < BATCH_TOPICS; next++)
             if (only < 0 || has_replica_on(&s->metadata.topics[next], (broker_id)only))
-                (void)add_topic(s, &b, &s->metadata.topics[next],
-                                (struct impact_change){.kind = IMPACT_CONFIGS}, NULL);
-        for (int32_t i = 0; i < s->metadata.brokers_count; i++)
-            if (only < 0 || s->metadata.brokers[i].node_id == only)
-                ask_for_configs(s, &calls, i, &b, edits);
-        (void)run_calls(s, &calls);
-        for (struct impact_change *c = b.changes; c < b.changes + b.count; c++) {
-            bool told = false;
-            for (const struct kclient_node_call *call = calls.first; call; call = call->next)
-                told |= compare_on(s, call, edits, c->subject, &c->cleanup);
-            c->cleanup.unknown = !told;
-            c->cleanup.min_isr.alone = cleanup_change_is_only_min_isr(edits);
-            if (c->cleanup.min_isr.after > 0)
-                fetch_uncounted(s, c);
-        }
-        fetch_and_report(s, &b);
+                add_edits(s, &b, &s->metadata.topics[next], edits);
+        report_edits(s, &b, only);
     }
     arena_fini(&s->a->arena);
     s->a->arena = kept;
@@ -577,25 +611,62 @@ static struct config_edits edits_of(struct admin *a, const config_changes *chang
     return edits;
 }
 
+// Takes changes from *next on until a batch is full.
+static void report_topic_configs(struct admin *a, const config_changes *changes, size_t count, size_t *next)
+{
+    struct kp_metadata_request q = {.topics = arena_zalloc(&a->arena, BATCH_TOPICS * sizeof *q.topics)};
+    struct config_edits edits[BATCH_TOPICS];
+    for (; *next < count && q.topics_count < BATCH_TOPICS; ++*next) {
+        edits[q.topics_count] = edits_of(a, &changes[*next]);
+        if (cleanup_change_is_possible(&edits[q.topics_count]))
+            q.topics[q.topics_count++].name = changes[*next].resource_name;
+    }
+    if (q.topics_count == 0)
+        return;
+    struct batch b = {0};
+    struct survey s;
+    survey_begin_named(&s, a, &q);
+    for (int32_t i = 0; i < q.topics_count; i++) {
+        const listed_topic *t = find_topic(&s, q.topics[i].name);
+        if (t)
+            add_edits(&s, &b, t, &edits[i]);
+        else
+            impact_report_add(
+                a,
+                &(struct impact_change){IMPACT_CONFIGS, q.topics[i].name, .cleanup.unknown = true,
+                                        .cleanup.min_isr.alone = cleanup_change_is_only_min_isr(&edits[i])},
+                NULL);
+    }
+    report_edits(&s, &b, -1);
+}
+
+void impact_of_topic_configs(struct admin *a, const config_changes *changes, size_t count)
+{
+    struct arena kept = a->arena;
+    arena_init(&a->arena);
+    for (size_t next = 0; next < count; arena_reset(&a->arena))
+        report_topic_configs(a, changes, count, &next);
+    arena_fini(&a->arena);
+    a->arena = kept;
+}
+
 void impact_of_configs(struct admin *a, const config_changes *changes)
 {
+    if (changes->resource_type == CONFIG_RESOURCE_TOPIC)
+        impact_of_topic_configs(a, changes, 1);
     const struct config_edits edits = edits_of(a, changes);
-    bool of_topic = changes->resource_type == CONFIG_RESOURCE_TOPIC;
     bool reaches_topics = cleanup_change_is_possible(&edits);
     bool reaches_cutoffs = cleanup_change_names_cutoff_limit(&edits);
-    if ((!of_topic && changes->resource_type != CONFIG_RESOURCE_BROKER) ||
-        (!reaches_topics && !reaches_cutoffs))
+    if (changes->resource_type != CONFIG_RESOURCE_BROKER || (!reaches_topics && !reaches_cutoffs))
         return;
-    const char *topic =
-        of_topic ? arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(changes->resource_name)) : NULL;
     int64_t only = -1;
     if (edits.layer == CONFIG_SOURCE_DYNAMIC_BROKER)
         (void)config_read_long(changes->resource_name, &only);
     struct survey s;
-    if (!survey_begin(&s, a, topic))
+    if (!survey_begin(&s, a, NULL))
         impact_report_add(
             a,
-            &(struct impact_change){IMPACT_CONFIGS, slice_str(topic), .cleanup.unknown = true,
+            &(struct impact_change){IMPACT_CONFIGS, SLICE_NULL, .cleanup.unknown = true,
                                     .cleanup.min_isr.alone =
                                         !reaches_cutoffs && cleanup_change_is_only_min_isr(&edits)},
             NULL);
@@ -661,22 +732,18 @@ static void report_deletions(struct admin *a, const json_t *names, const json_t 
 {
     struct kp_metadata_request q = {.topics = arena_zalloc(&a->arena, BATCH_TOPICS * sizeof *q.topics)};
     struct batch b = {0};
-    struct survey s = {.a = a, .patience = FACT_PATIENCE};
+    struct survey s;
     for (size_t i = first; i < json_array_size(names) && q.topics_count < BATCH_TOPICS; i++)
         q.topics[q.topics_count++].name = slice_str(json_string_value(json_array_get(names, i)));
-    if (admin_call_within(a, s.patience, KP_API_METADATA, &q, &s.metadata) != 0)
-        s.metadata = (struct kp_metadata_response){0};
-    s.silent = arena_zalloc(&a->arena, ((size_t)s.metadata.brokers_count + 1) * sizeof *s.silent);
+    survey_begin_named(&s, a, &q);
     for (int32_t i = 0; i < q.topics_count; i++) {
         struct impact_partition unknown = impact_partition(0, 0);
         struct impact_change c = {IMPACT_DELETE_TOPIC, q.topics[i].name, .partitions = &unknown,
                                   .partitions_count = 1, .undo.ms = IMPACT_UNKNOWN};
         json_t *row = json_array_get(rows, first + (size_t)i);
-        int32_t at = 0;
-        while (at < s.metadata.topics_count && !slice_equal(s.metadata.topics[at].name, c.subject))
-            at++;
-        if (at < s.metadata.topics_count && s.metadata.topics[at].error_code == KE_NONE)
-            (void)add_topic(&s, &b, &s.metadata.topics[at], c, row);
+        const listed_topic *t = find_topic(&s, c.subject);
+        if (t)
+            (void)add_topic(&s, &b, t, c, row);
         else
             impact_report_add(a, &c, row);
     }
@@ -729,6 +796,27 @@ void impact_of_replicas(struct admin *a, const char *topic, partition_id only, i
     if (listed)
         fetch_sizes(&s, s.metadata.topics, (struct impact_change *[]){&c}, 1);
     impact_report_add(a, &c, NULL);
+}
+
+void impact_of_factors(struct admin *a, const struct bulk *b)
+{
+    struct inventory inv;
+    if (b->count == 0 || inventory_read(a, ADMIN_OPTIONAL, NULL, INVENTORY_ALL, &inv).failed)
+        return;
+    inventory_measure(a, FACT_PATIENCE, &inv);
+    for (size_t i = 0; i < b->count; i++) {
+        struct impact_change c = {IMPACT_REPLICAS, b->changes[i]->name,
+                                  .amount = *(const int32_t *)b->changes[i]->what};
+        const struct inventory_partition *p = inventory_partition(&inv, c.subject, 0);
+        c.partitions_count = p ? p->topic->partitions_count : 0;
+        c.partitions = arena_alloc(&a->arena, ((size_t)c.partitions_count + 1) * sizeof *c.partitions);
+        for (int32_t k = 0; k < c.partitions_count; k++, p++) {
+            c.partitions[k] =
+                impact_partition(p->info->partition_index, p->info->replicas_count - p->info->removing_count);
+            c.partitions[k].bytes = p->measured ? p->size : IMPACT_UNKNOWN;
+        }
+        impact_report_add(a, &c, NULL);
+    }
 }
 
 static bool lists_broker(const json_t *move, const char *key, broker_id id)

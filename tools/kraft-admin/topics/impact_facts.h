@@ -15,6 +15,10 @@
 // For the topic that the changes name, or for all topics that a broker's or the cluster's defaults reach.
 void impact_of_configs(struct admin *a,
                        const struct kp_incremental_alter_configs_request_alter_configs_resource *changes);
+// The same for an array of changes, each of a topic.
+void impact_of_topic_configs(
+    struct admin *a, const struct kp_incremental_alter_configs_request_alter_configs_resource *changes,
+    size_t count);
 // For a restored topic whose retention is about to apply again.
 void impact_of_resuming(struct admin *a, const char *topic);
 // Refuses a deletion or a trim of a protected topic as the cluster would, whose APIs for those have no dry
@@ -35,6 +39,8 @@ void impact_of_election(struct admin *a, const struct kp_metadata_response_metad
 void impact_of_trim(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topic,
                     const struct partition_offset *cuts);
 void impact_of_replicas(struct admin *a, const char *topic, partition_id only, int32_t replicas);
+// The same for all partitions of many topics. `what` of each change is the new factor, as an int32_t.
+void impact_of_factors(struct admin *a, const struct bulk *b);
 // The committed records that running brokers have set aside, and that go with the replicas which leave them.
 // Each move has `topic`, `partition`, `from` and `to`. False: there are none.
 bool impact_of_moves(struct admin *a, const json_t *moves);

@@ -49,7 +49,8 @@ struct admin_result min_isr_plan(struct admin *a, struct admin_patience patience
     struct admin_result result = inventory_read(a, patience, topic, INVENTORY_ALL, &inv);
     if (result.failed)
         return factor == 0 ? ADMIN_SUCCESS : result;
-    if (inventory_has_steady_min_isr(&inv))
+    out->is_needless = inventory_has_steady_min_isr(&inv);
+    if (out->is_needless)
         return ADMIN_SUCCESS;
     struct replica_counts now = count_replicas(&inv);
     out->factor = factor > 0 ? factor : now.target;

@@ -22,6 +22,7 @@ struct min_isr_order {
     int32_t factor;     // that the partitions are to reach
     int32_t complete;   // the fewest replicas that a partition has now
     int32_t meanwhile;  // the limit during the copy
+    bool is_needless;   // in this cluster, for any topic
     bool pauses;        // new moves make partitions reject acks=all
     bool waits;         // min_isr_finish has to follow the moves
     struct slice final; // the limit for it to set; null: the default

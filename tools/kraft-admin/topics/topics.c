@@ -3,8 +3,6 @@
 #include <stdlib.h>
 
 #include "core/metadata/topic_name.h"
-#include "core/protocol/gen/create_partitions_request.h"
-#include "core/protocol/gen/create_partitions_response.h"
 #include "core/protocol/gen/create_topics_request.h"
 #include "core/protocol/gen/create_topics_response.h"
 #include "tools/kraft-admin/session/asking.h"
@@ -67,82 +65,6 @@ bool topics_parse_configs(struct admin *a, struct kp_create_topics_request_creat
     return true;
 }
 
-// Its error is UNKNOWN_SERVER_ERROR if the broker does not tell.
-static named_topic look_at(struct admin *a, struct slice name)
-{
-    json_t *names = json_pack("[o]", admin_text(name));
-    const named_topic **found;
-    (void)admin_find_topics(a, ADMIN_NEEDED, names, &found);
-    json_decref(names);
-    return found[0] ? *found[0] : (named_topic){.error_code = KE_UNKNOWN_SERVER_ERROR};
-}
-
-// For a repeated request that was refused because the topic has changed since `before`. The broker may learn
-// of that later than the controller.
-static named_topic await_change(struct admin *a, const named_topic *before)
-{
-    named_topic now;
-    int64_t since_ms = 0;
-    do
-        now = look_at(a, before->name);
-    while (now.error_code == before->error_code && now.partitions_count == before->partitions_count &&
-           admin_retry(a, &since_ms));
-    return now;
-}
-
-// A topic that has appeared meanwhile, in the shape that was asked for, counts as the first attempt's.
-static void settle_creation(struct admin *a, const named_topic *before,
-                            const struct kp_create_topics_request_creatable_topic *asked,
-                            struct kp_create_topics_response_creatable_topic_result *result)
-{
-    if (!a->was_repeated || result->error_code != KE_TOPIC_ALREADY_EXISTS ||
-        before->error_code != KE_UNKNOWN_TOPIC_OR_PARTITION)
-        return;
-    named_topic now = await_change(a, before);
-    if (now.partitions_count <= 0 ||
-        (asked->num_partitions > 0 && asked->num_partitions != now.partitions_count) ||
-        (asked->replication_factor > 0 && asked->replication_factor != now.partitions->replica_nodes_count))
-        return;
-    result->error_code = KE_NONE;
-    result->topic_id = now.topic_id;
-    result->num_partitions = now.partitions_count;
-    result->replication_factor = (int16_t)now.partitions->replica_nodes_count;
-}
-
-struct admin_result topics_create_one(struct admin *a, struct admin_patience patience,
-                                      const struct kp_create_topics_request *q, json_t *rows)
-{
-    const named_topic before = q->validate_only ? (named_topic){0} : look_at(a, q->topics->name);
-    struct kp_create_topics_response r;
-    int rc;
-    int64_t since_ms = 0;
-    struct admin_result failures = ADMIN_SUCCESS;
-    do
-        rc = admin_call_within(a, patience, KP_API_CREATE_TOPICS, q, &r);
-    while (rc == 0 && r.topics_count == 1 && r.topics[0].error_code == KE_THROTTLING_QUOTA_EXCEEDED &&
-           admin_result_add(&failures, admin_wait_for_quota(a, r.throttle_time_ms, &since_ms)));
-    if (rc)
-        return admin_failure_of_call(a, rc);
-    if (r.topics_count != 1)
-        return admin_failure(a, SLICE_FMT ": the response lacks the topic", SLICE_ARG(q->topics[0].name));
-    settle_creation(a, &before, q->topics, r.topics);
-    const struct kp_create_topics_response_creatable_topic_result *t = &r.topics[0];
-    if (t->error_code == KE_TOPIC_ALREADY_EXISTS && args_flag(&a->args, "if-not-exists"))
-        return ADMIN_SUCCESS;
-    if (t->error_code) {
-        (void)admin_result_add(&failures,
-                               admin_failure_of_refusal(a, t->name, t->error_code, t->error_message));
-        return failures;
-    }
-    char id[UUID_TEXT_BYTES];
-    uuid_format(t->topic_id, id);
-    json_array_append_new(rows,
-                          json_pack("{s:o, s:s, s:i, s:i, s:b}", "topic", admin_text(t->name), "topic_id", id,
-                                    "partitions", t->num_partitions, "replication_factor",
-                                    t->replication_factor, "dry_run", q->validate_only));
-    return ADMIN_SUCCESS;
-}
-
 const char *topics_next_named(const struct admin *a, int *next)
 {
     for (const char *name; (name = args_each(&a->args, "topic", next));) {
@@ -162,25 +84,41 @@ static void await_topic(struct admin *a, const json_t *row)
 {
     struct slice name = slice_str(json_string_value(json_object_get(row, "topic")));
     int64_t since_ms = 0;
-    for (int looks = 1; look_at(a, name).error_code == KE_UNKNOWN_TOPIC_OR_PARTITION; looks++)
+    for (int looks = 1; topics_look_at(a, name).error_code == KE_UNKNOWN_TOPIC_OR_PARTITION; looks++)
         if (looks == NEW_TOPIC_LOOKS_MAX || !admin_retry(a, &since_ms))
             return;
 }
 
-// One request for each topic, so that the limits of a request apply to each alone.
-static int create_all(struct admin *a, struct kp_create_topics_request *q)
+static json_t *creation_row(const struct kp_create_topics_response_creatable_topic_result *t, bool dry_run)
+{
+    char id[UUID_TEXT_BYTES];
+    uuid_format(t->topic_id, id);
+    return json_pack("{s:o, s:s, s:i, s:i, s:b}", "topic", admin_text(t->name), "topic_id", id, "partitions",
+                     t->num_partitions, "replication_factor", t->replication_factor, "dry_run", dry_run);
+}
+
+static int create_all(struct admin *a, const struct kp_create_topics_request_creatable_topic *shape)
 {
     static const struct view view = {.line =
                                          "{dry_run?would create:created} topic {topic}: {partitions} "
                                          "partition{partitions#}, replication factor {replication_factor}"};
+    struct bulk b = bulk_create(a, ARGS_OPTIONS_MAX);
+    b.count = 0;
+    b.validate_only = admin_is_dry(a);
+    int next = 0;
+    for (const char *name; (name = topics_next_named(a, &next));)
+        *b.changes[b.count++] = (struct bulk_change){.name = slice_str(name), .what = shape};
+    struct admin_result sent = topics_send_creations(a, &b);
     json_t *rows = json_array();
-    int next = 0, status = ADMIN_OK;
-    for (const char *name; status != ADMIN_UNREACHABLE && (name = topics_next_named(a, &next));) {
-        q->topics[0].name = slice_str(name);
-        int one = admin_report(a, topics_create_one(a, ADMIN_NEEDED, q, rows));
-        status = one == ADMIN_OK ? status : one;
+    for (size_t i = 0; i < b.count; i++) {
+        struct bulk_change *c = b.changes[i];
+        if (c->state == BULK_MADE)
+            json_array_append_new(rows, creation_row(c->answer, b.validate_only));
+        else if (c->refusal.error == KE_TOPIC_ALREADY_EXISTS && args_flag(&a->args, "if-not-exists"))
+            c->refusal = ADMIN_SUCCESS;
     }
-    if (status != ADMIN_UNREACHABLE && json_array_size(rows) > 0 && !q->validate_only)
+    int status = admin_report(a, bulk_failures(&b, sent));
+    if (status != ADMIN_UNREACHABLE && json_array_size(rows) > 0 && !b.validate_only)
         await_topic(a, json_array_get(rows, json_array_size(rows) - 1));
     if (status == ADMIN_UNREACHABLE && json_array_size(rows) == 0)
         json_decref(rows);
@@ -191,7 +129,6 @@ static int create_all(struct admin *a, struct kp_create_topics_request *q)
 
 static int topics_create(struct admin *a)
 {
-    struct kp_create_topics_request q;
     struct kp_create_topics_request_creatable_topic t;
     int64_t partitions, replicas;
     const char *name = admin_need(a, "topic"), *assignment = args_value(&a->args, "replica-assignment");
@@ -200,7 +137,6 @@ static int topics_create(struct admin *a)
     if (!args_number(&a->args, "partitions", 1, INT32_MAX, -1, &partitions) ||
         !args_number(&a->args, "replication-factor", 1, INT16_MAX, -1, &replicas))
         return admin_usage(a, "%s", a->args.error);
-    kp_create_topics_request_init(&q);
     kp_create_topics_request_creatable_topic_init(&t);
     t.num_partitions = (int32_t)partitions;
     t.replication_factor = (int16_t)replicas;
@@ -211,52 +147,21 @@ static int topics_create(struct admin *a)
         return admin_usage(a, "--replica-assignment must list the replicas of each partition, as in 1:2,2:3");
     if (!topics_parse_configs(a, &t))
         return admin_usage(a, "--config is KEY=VALUE");
-    q.topics = &t;
-    q.topics_count = 1;
-    q.timeout_ms = TOPICS_WAIT_MS;
-    q.validate_only = args_flag(&a->args, "dry-run");
-    return create_all(a, &q);
+    return create_all(a, &t);
 }
 
 // ---- alter
 
-int topics_add_partitions(struct admin *a, const char *name, int32_t count, bool validate_only)
+static int add_partitions(struct admin *a, const char *name, int32_t count, bool validate_only)
 {
-    struct kp_create_partitions_request q;
-    struct kp_create_partitions_response r;
-    struct kp_create_partitions_request_create_partitions_topic t;
-    kp_create_partitions_request_init(&q);
-    kp_create_partitions_request_create_partitions_topic_init(&t);
-    t.name = slice_str(name);
-    t.count = count;
-    t.assignments_count = -1; // the controller places them
-    q.topics = &t;
-    q.topics_count = 1;
-    q.timeout_ms = TOPICS_WAIT_MS;
-    q.validate_only = validate_only;
-    const named_topic before = validate_only ? (named_topic){0} : look_at(a, t.name);
-    int rc;
-    int64_t since_ms = 0;
-    do
-        rc = admin_call(a, KP_API_CREATE_PARTITIONS, &q, &r);
-    while (rc == 0 && r.results_count == 1 && r.results[0].error_code == KE_THROTTLING_QUOTA_EXCEEDED &&
-           admin_report(a, admin_wait_for_quota(a, r.throttle_time_ms, &since_ms)) == ADMIN_OK);
-    if (rc)
-        return admin_failed(a, rc);
-    if (a->was_repeated && r.results_count == 1 && r.results->error_code == KE_INVALID_PARTITIONS &&
-        before.partitions_count > 0 && before.partitions_count < count &&
-        await_change(a, &before).partitions_count == count)
-        return ADMIN_OK;
-    for (int32_t i = 0; i < r.results_count; i++)
-        if (r.results[i].error_code)
-            return admin_refusal(a, r.results[i].name, r.results[i].error_code, r.results[i].error_message);
-    return ADMIN_OK;
+    const struct bulk one = bulk_of_one(a, slice_str(name), &count, validate_only);
+    return admin_report(a, bulk_failures(&one, topics_send_partitions(a, &one)));
 }
 
 static int set_partitions(struct admin *a, const char *name, int32_t count)
 {
     bool dry_run = args_flag(&a->args, "dry-run");
-    int status = dry_run ? ADMIN_OK : topics_add_partitions(a, name, count, false);
+    int status = dry_run ? ADMIN_OK : add_partitions(a, name, count, false);
     if (status == ADMIN_OK && !a->json)
         printf("%s %s: %d partitions\n", dry_run ? "would change" : "changed", name, count);
     return status;
@@ -273,12 +178,12 @@ struct alteration {
 // The real plan repeats its warnings, so only a plan that fails is heard.
 static int try_factor(struct admin *a, const struct alteration *c)
 {
-    bool needed = false;
-    struct kp_alter_move_plan_request options;
-    int status = moves_request(a, MOVE_PLAN_START, &options);
+    struct kp_alter_move_plan_request request;
+    int status = moves_request(a, MOVE_PLAN_START, &request);
     return status != ADMIN_OK || moves_can_set_factor(a, c->topic, c->factor)
                ? status
-               : moves_start_factor(a, c->topic, c->factor, true, &needed);
+               : moves_plan_factor(a, c->factor, &(struct move_topic){.name = slice_str(c->topic)}, 1,
+                                   &request);
 }
 
 // A single step is refused as a whole, and needs no trial.
@@ -287,7 +192,7 @@ static int validate_steps(struct admin *a, struct alteration *c)
     bool several = (c->partitions > 0) + (c->factor > 0) + (c->configs.configs_count > 0) > 1;
     int status = ADMIN_OK;
     if (c->partitions > 0 && (several || impact_report_is_wanted(a)))
-        status = topics_add_partitions(a, c->topic, c->partitions, true);
+        status = add_partitions(a, c->topic, c->partitions, true);
     if (status == ADMIN_OK && several && c->configs.configs_count > 0)
         status = configs_send(a, &c->configs, true);
     if (status == ADMIN_OK && several && c->factor > 0)
@@ -305,11 +210,11 @@ static int prepare_alteration(struct admin *a, struct alteration *c)
     if (status != ADMIN_OK || (status = validate_steps(a, c)) != ADMIN_OK)
         return status;
     if (c->partitions > 0 && impact_report_is_wanted(a)) {
-        impact_report_add(
-            a,
-            &(struct impact_change){IMPACT_ADD_PARTITIONS, slice_str(c->topic), .amount = c->partitions,
-                                    .partitions_count = look_at(a, slice_str(c->topic)).partitions_count},
-            NULL);
+        impact_report_add(a,
+                          &(struct impact_change){
+                              IMPACT_ADD_PARTITIONS, slice_str(c->topic), .amount = c->partitions,
+                              .partitions_count = topics_look_at(a, slice_str(c->topic)).partitions_count},
+                          NULL);
     }
     c->orders_min_isr = c->factor > 0 && (c->partitions > 0 || min_isr_find(&c->configs) >= 0);
     if (c->orders_min_isr)

@@ -4,6 +4,8 @@
 #define KRAFT_TOOLS_ADMIN_TOPICS_H
 
 #include "tools/kraft-admin/session/admin.h"
+#include "tools/kraft-admin/session/asking.h"
+#include "tools/kraft-admin/session/bulk.h"
 
 #define TOPICS_WAIT_MS 30000 // how long the servers may take until all see a change
 
@@ -19,12 +21,14 @@ struct kp_create_topics_request_creatable_topic;
 // Adds each --config to the topic. False if one is not KEY=VALUE.
 bool topics_parse_configs(struct admin *a, struct kp_create_topics_request_creatable_topic *t);
 
-// These wait for the quota. Those that return an int print only errors, and give ADMIN_OK or an exit code.
-struct kp_create_topics_request;
-struct admin_result topics_create_one(struct admin *a, struct admin_patience patience,
-                                      const struct kp_create_topics_request *q, json_t *rows); // adds a row
-int topics_add_partitions(struct admin *a, const char *name, int32_t count, bool validate_only);
-int topics_delete_one(struct admin *a, const char *name);
+// topics_change.c: these are bulk_send for changes that are named after their topics.
+// `what` is a creatable_topic, whose own name is ignored. The `answer` is its creatable_topic_result.
+struct admin_result topics_send_creations(struct admin *a, const struct bulk *b);
+struct admin_result topics_send_partitions(struct admin *a, const struct bulk *b); // `what`: the new int32_t
+// `what` is the named_topic as the broker has just listed it, or NULL.
+struct admin_result topics_send_deletions(struct admin *a, const struct bulk *b);
+// Its error is UNKNOWN_SERVER_ERROR if the broker does not tell.
+named_topic topics_look_at(struct admin *a, struct slice name);
 
 #define OFFSET_EARLIEST (-2) // timestamps of ListOffsets that mean a place
 #define OFFSET_LATEST (-1)

@@ -1,12 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin topics delete, and its preview: the records that would go, and the groups that read them.
 #include "core/metadata/topic_name.h"
-#include "core/protocol/gen/delete_topics_request.h"
-#include "core/protocol/gen/delete_topics_response.h"
-#include "core/protocol/gen/describe_configs_response.h"
 #include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/session/names.h"
-#include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/topics/topics.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
 
@@ -25,22 +21,25 @@ static const struct {
 
 // ---- preview
 
-// Adds the group to the rows of the topics that it has offsets in or is assigned.
-static void add_reader(struct group_client *g, const struct group_entry *e, json_t *rows)
+// Adds the group to the readers of the topics that it has offsets in or is assigned. `readers` has an array
+// under the name of each topic.
+static void add_reader(struct group_client *g, const struct group_entry *e, json_t *readers)
 {
     groups_add_owners(e->offsets, e->described);
     json_t *topics = group_topics(g, e->offsets);
-    for (size_t i = 0; i < json_array_size(topics); i++)
-        for (size_t k = 0; k < json_array_size(rows); k++)
-            if (strcmp(field_text(json_array_get(topics, i), "name"),
-                       field_text(json_array_get(rows, k), "topic")) == 0)
-                json_array_append_new(json_object_get(json_array_get(rows, k), "groups"), json_string(e->id));
+    for (size_t i = 0; i < json_array_size(topics); i++) {
+        json_t *groups = json_object_get(readers, field_text(json_array_get(topics, i), "name"));
+        if (groups)
+            json_array_append_new(groups, json_string(e->id));
+    }
 }
 
 static bool add_readers(struct admin *a, json_t *rows)
 {
     struct group_client g;
-    json_t *found = NULL;
+    json_t *found = NULL, *readers = json_object(), *row;
+    for (size_t i = 0; (row = json_array_get(rows, i)); i++)
+        json_object_set(readers, field_text(row, "topic"), json_object_get(row, "groups"));
     bool is_open = !group_open(&g, a).failed;
     g.patience = ADMIN_OPTIONAL_WITHIN(PREVIEW_MS);
     bool complete = is_open && !group_list_all(&g, &found).failed;
@@ -53,8 +52,9 @@ static bool add_readers(struct admin *a, json_t *rows)
         complete &= group_batch_status(batch, ADMIN_OK) == ADMIN_OK;
         batch = group_batch_where(&g, batch, NULL);
         for (size_t i = 0; i < batch.count; i++)
-            add_reader(&g, batch.at[i], rows);
+            add_reader(&g, batch.at[i], readers);
     }
+    json_decref(readers);
     json_decref(groups);
     group_close(&g);
     return complete;
@@ -75,13 +75,13 @@ static json_t *preview_row(const named_topic *topic, const struct partition_offs
                      "groups");
 }
 
-static bool may_be_protected(const struct kp_describe_configs_response *configs, struct slice topic)
+static struct bulk deletions_of(struct admin *a, const json_t *names, const named_topic **found)
 {
-    const struct kp_describe_configs_response_describe_configs_result *r = configs_find_topic(configs, topic);
-    for (int32_t i = 0; r && i < r->configs_count; i++)
-        if (slice_equal_str(r->configs[i].name, PROTECTED_KEY))
-            return protection_is_on(r->configs[i].value);
-    return r == NULL;
+    struct bulk b = bulk_create(a, json_array_size(names));
+    for (size_t i = 0; i < b.count; i++)
+        *b.changes[i] = (struct bulk_change){.name = slice_str(names_at(names, i)), .what = found[i]};
+    b.validate_only = admin_is_dry(a);
+    return b;
 }
 
 // Adds a row for each topic that could be deleted. One that has an obstacle is asked for alone, for the
@@ -90,24 +90,19 @@ static int preview_some(struct admin *a, const json_t *names, json_t *rows)
 {
     named_topic topics[PREVIEW_TOPICS] = {0};
     const named_topic **found;
-    struct kp_describe_configs_response configs;
     const struct admin_patience brief = ADMIN_OPTIONAL_WITHIN(PREVIEW_MS);
     int status = ADMIN_OK;
     size_t count = 0;
-    for (size_t i = 0; i < json_array_size(names); i++)
-        topics[i].name = slice_str(names_at(names, i));
-    configs_fetch_topics(a, brief, topics, json_array_size(names), &configs);
     int rc = admin_find_topics(a, brief, names, &found);
     if (rc != 0 || (rc = kclient_refresh_within(a->client, brief.limits, &a->err)) != 0)
         return admin_failed(a, rc);
+    const struct bulk b = deletions_of(a, names, found);
+    status = admin_report(a, topics_send_deletions(a, &b));
     for (size_t i = 0; status != ADMIN_UNREACHABLE && i < json_array_size(names); i++) {
         const char *name = names_at(names, i);
         struct kp_metadata_response m;
-        int refused = may_be_protected(&configs, slice_str(name))
-                          ? impact_check_protection(a, name, PROTECTED_FROM_DELETION)
-                          : ADMIN_OK;
-        if (refused != ADMIN_OK)
-            status = refused;
+        if (b.changes[i]->state == BULK_REFUSED)
+            status = admin_report(a, b.changes[i]->refusal);
         else if (found[i] && found[i]->error_code == KE_NONE)
             topics[count++] = *found[i];
         else if ((rc = admin_find_leaders(a, name, &m)) == 0)
@@ -159,81 +154,24 @@ static void warn_if_internal(struct admin *a, struct slice topic)
                                 internal[i].loss);
 }
 
-// Adds the deleted topics to `rows`. If the quota held some back and is worth waiting for, they stay in `q`.
-static int delete_some(struct admin *a, struct kp_delete_topics_request *q, const json_t *existed,
-                       json_t *rows, int64_t *since_ms)
-{
-    struct kp_delete_topics_response r;
-    int rc = admin_call(a, KP_API_DELETE_TOPICS, q, &r), status = ADMIN_OK;
-    int32_t asked = q->topics_count;
-    q->topics_count = q->topic_names_count = 0;
-    if (rc)
-        return admin_failed(a, rc);
-    bool throttled = false;
-    for (int32_t i = 0; i < r.responses_count; i++)
-        throttled = throttled || r.responses[i].error_code == KE_THROTTLING_QUOTA_EXCEEDED;
-    bool again =
-        throttled && admin_report(a, admin_wait_for_quota(a, r.throttle_time_ms, since_ms)) == ADMIN_OK;
-    for (int32_t i = 0; i < r.responses_count; i++) {
-        struct kp_delete_topics_response_deletable_topic_result *t = &r.responses[i];
-        if (t->error_code == KE_UNKNOWN_TOPIC_OR_PARTITION && a->was_repeated &&
-            json_object_getn(existed, (const char *)t->name.data, t->name.len))
-            t->error_code = KE_NONE; // the first attempt has deleted it
-        if (t->error_code == KE_UNKNOWN_TOPIC_OR_PARTITION && args_flag(&a->args, "if-exists"))
-            continue;
-        if (t->error_code == KE_THROTTLING_QUOTA_EXCEEDED && again && q->topics_count < asked) {
-            q->topics[q->topics_count++].name = q->topic_names[q->topic_names_count++] = t->name;
-        } else if (t->error_code) {
-            status = admin_refusal(a, t->name, t->error_code, t->error_message);
-        } else {
-            warn_if_internal(a, t->name);
-            json_array_append_new(rows, json_pack("{s:o}", "topic", admin_text(t->name)));
-        }
-    }
-    return status;
-}
-
-static int delete_named(struct admin *a, const json_t *names, json_t *rows)
-{
-    size_t count = json_array_size(names);
-    const named_topic **before;
-    json_t *existed = json_object();
-    (void)admin_find_topics(a, ADMIN_NEEDED, names, &before);
-    struct kp_delete_topics_request q;
-    kp_delete_topics_request_init(&q);
-    q.topics = arena_zalloc(&a->arena, (count + 1) * sizeof *q.topics);
-    q.topic_names = arena_zalloc(&a->arena, (count + 1) * sizeof *q.topic_names); // for servers before v6
-    q.topics_count = q.topic_names_count = (int32_t)count;
-    q.timeout_ms = TOPICS_WAIT_MS;
-    for (size_t i = 0; i < count; i++) {
-        kp_delete_topics_request_delete_topic_state_init(&q.topics[i]);
-        q.topics[i].name = q.topic_names[i] = slice_str(names_at(names, i));
-        if (before[i] && before[i]->error_code == KE_NONE)
-            json_object_set_new(existed, names_at(names, i), json_true());
-    }
-    int status = ADMIN_OK;
-    for (int64_t since_ms = 0; q.topics_count > 0;) {
-        int step = delete_some(a, &q, existed, rows, &since_ms);
-        status = step == ADMIN_OK ? status : step;
-    }
-    json_decref(existed);
-    return status;
-}
-
-int topics_delete_one(struct admin *a, const char *name)
-{
-    json_t *names = json_pack("[o]", admin_text(slice_str(name))), *rows = json_array();
-    int status = delete_named(a, names, rows);
-    json_decref(names);
-    json_decref(rows);
-    return status;
-}
-
 static int delete_all(struct admin *a, const json_t *names)
 {
     static const struct view view = {.line = "deleted topic {topic}"};
+    const named_topic **before;
+    (void)admin_find_topics(a, ADMIN_NEEDED, names, &before);
+    const struct bulk b = deletions_of(a, names, before);
+    struct admin_result sent = topics_send_deletions(a, &b);
     json_t *rows = json_array();
-    int status = delete_named(a, names, rows);
+    for (size_t i = 0; i < b.count; i++) {
+        struct bulk_change *c = b.changes[i];
+        if (c->state == BULK_MADE) {
+            warn_if_internal(a, c->name);
+            json_array_append_new(rows, json_pack("{s:o}", "topic", admin_text(c->name)));
+        } else if (c->refusal.error == KE_UNKNOWN_TOPIC_OR_PARTITION && args_flag(&a->args, "if-exists")) {
+            c->refusal = ADMIN_SUCCESS;
+        }
+    }
+    int status = admin_report(a, bulk_failures(&b, sent));
     if (status == ADMIN_UNREACHABLE && json_array_size(rows) == 0)
         json_decref(rows);
     else
