@@ -415,7 +415,7 @@ static void a_broker_that_does_not_act_for_users_gets_no_request(void **state)
     act(send_one, 1);
     assert_outcomes(ERR_STATE, ERR_STATE, PENDING);
     assert_string_equal(f.calls[0].reason, "No.");
-    assert_string_equal(f.calls[1].reason, "That needs Kraft 0.3.0.");
+    assert_string_equal(f.calls[1].reason, "That needs Kraft.");
     assert_string_equal(f.seen, "carol ");
 }
 

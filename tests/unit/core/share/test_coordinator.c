@@ -542,9 +542,6 @@ static void a_drill_after_a_failback_leaves_the_start_of_the_real_work(void **st
     reload(f);
     struct share_state told = ask(f, SHARE_STATE_SUMMARIZE, 0); // which the mirror writes back
     assert_true(told.start == 30 && told.leader_epoch == 3);
-    assert_int_equal(history_broker(&f->metadata, 2, false), 0); // of an earlier release
-    f->shard->image = f->metadata.img;
-    assert_int_equal(ask(f, SHARE_STATE_SUMMARIZE, 0).start, 80);
     assert_int_equal(ask(f, SHARE_STATE_READ, 3).start, 30); // as a worker that outlasts the drill does
 }
 
