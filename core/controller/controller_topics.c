@@ -379,7 +379,7 @@ static struct refusal check_not_in_drill(struct controller *c, const struct imag
 
 static struct refusal delete_topic(struct controller *c, struct slice name, struct uuid id, int16_t version,
                                    struct kp_delete_topics_response_deletable_topic_result *result,
-                                   struct record_list *records)
+                                   struct deletion_room *room, struct record_list *records)
 {
     if (!c->opts->delete_topics)
         return controller__refuse(c, version >= 3 ? KE_TOPIC_DELETION_DISABLED : KE_INVALID_REQUEST,
@@ -397,6 +397,10 @@ static struct refusal delete_topic(struct controller *c, struct slice name, stru
     struct refusal no = protected_topics__check_deletion(c, t);
     if (no.code == KE_NONE)
         no = check_not_in_drill(c, t);
+    if (no.code == KE_NONE && !topic_deleted_reserve(c, t, room, records)) // Java's client then asks again
+        no = controller__refuse(c, version >= 5 ? KE_THROTTLING_QUOTA_EXCEEDED : KE_POLICY_VIOLATION,
+                                "The request deletes too many topics to keep this one for an undo. It was "
+                                "not deleted; ask again.");
     if (no.code == KE_NONE)
         no = controller__charge_mutation(c, topic_name(t), topic_partition_count(t));
     if (no.code != KE_NONE)
@@ -418,6 +422,7 @@ void controller_delete_topics(struct controller *c, const struct kp_delete_topic
     int32_t count = names + (version >= 6 && in->topics_count > 0 ? in->topics_count : 0);
     out->responses = arena_alloc(c->arena, (size_t)count * sizeof *out->responses + 1);
     int32_t **named = arena_alloc(c->arena, (size_t)count * sizeof *named + 1);
+    struct deletion_room room = {0};
     struct mentions mentions;
     hmap_init_for_peers(&mentions.ids, HMAP_UUID);
     hmap_init_for_peers(&mentions.names, HMAP_SLICE);
@@ -440,7 +445,7 @@ void controller_delete_topics(struct controller *c, const struct kp_delete_topic
             *named[i] = 0;
             no = controller__refuse(c, KE_INVALID_REQUEST, "The topic is named twice in this request.");
         } else {
-            no = delete_topic(c, result->name, result->topic_id, version, result, records);
+            no = delete_topic(c, result->name, result->topic_id, version, result, &room, records);
         }
         result->error_code = (int16_t)no.code;
         result->error_message = no.text;

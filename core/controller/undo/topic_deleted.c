@@ -15,6 +15,8 @@
 
 #define IDLE_GROUPS_MAX 1000
 #define RECORDS_OF_BARE_EVENT 3
+#define RECORDS_BESIDE_EVENT 3 // the deletion itself, and the autopilot's note of it
+#define RESERVED_RECORDS_MAX (CONTROLLER_RECORDS_MAX * 9 / 10) // leaves room for the timeline
 #define DETAIL_BYTES_MAX (2U << 20) // of one request; the rest of its batch needs room too
 
 // ---- the deletion -----------------------------------------------------------------------------------------
@@ -108,6 +110,27 @@ static const char *store_details(struct controller *c, const struct event *e, co
         return "the request deleted too much at once";
     *bytes = sum;
     return NULL;
+}
+
+// A client may delete thousands of topics in one request, and their events do not fit one batch. To delete
+// them all the same would make most deletions final, although an undo is promised. So each event is tried
+// out before its topic is deleted.
+bool topic_deleted_reserve(struct controller *c, const struct image_topic *t, struct deletion_room *room,
+                           struct record_list *records)
+{
+    if (controller__undo_ms(c) <= 0)
+        return true;
+    struct record_list trial;
+    record_list_init(&trial, records->arena);
+    struct event e = controller__event(c, EVENT_TOPIC_DELETED, topic_id(t), topic_name(t), &trial);
+    size_t bytes = 0;
+    event_store(&trial, &e);
+    (void)store_details(c, &e, t, &bytes, &trial);
+    uint32_t needed = room->records + trial.count + RECORDS_BESIDE_EVENT;
+    if (room->records > 0 && (needed > RESERVED_RECORDS_MAX || room->bytes + bytes > DETAIL_BYTES_MAX / 2))
+        return false;
+    *room = (struct deletion_room){needed, room->bytes + bytes};
+    return true;
 }
 
 void topic_deleted_store_events(struct controller *c, struct record_list *records)

@@ -78,6 +78,20 @@ def test_the_deletion_of_many_topics_can_be_undone_for_each(cluster):
     assert [entry['state'] for entry in json.loads(kraft.admin(node.address, 'history', '-o', 'json').stdout)] == ['kept'] * 600
 
 
+def test_a_client_that_deletes_too_many_at_once_loses_no_undo(cluster):
+    node = cluster.single(extra={'kraft.undo.ms': 3600000})
+    keys = ['retention.ms', 'segment.ms', 'flush.ms', 'delete.retention.ms', 'max.compaction.lag.ms', 'file.delete.delay.ms', 'flush.messages',
+            'retention.bytes', 'segment.bytes', 'segment.index.bytes', 'max.message.bytes', 'index.interval.bytes']
+    document = topics(600, configs=dict.fromkeys(keys, 100_000_000))
+    apply(node.address, document)
+    left, rounds = [topic['name'] for topic in document['topics']], 0
+    while left:
+        answers = messages.call(node.port, 'DeleteTopics', 5, {'topicNames': left, 'timeoutMs': 60000})['responses']
+        left, rounds = [answer['name'] for answer in answers if answer['errorCode'] == THROTTLING_QUOTA_EXCEEDED], rounds + 1
+    assert rounds > 1
+    assert [entry['state'] for entry in json.loads(kraft.admin(node.address, 'history', '-o', 'json').stdout)] == ['kept'] * 600
+
+
 @pytest.fixture
 def kafka():
     """Has no quotas, and answers in another order than it was asked."""
