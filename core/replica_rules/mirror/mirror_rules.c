@@ -52,7 +52,7 @@ void mirror_on_leader(struct mirror_position *at, leader_epoch epoch)
 {
     at->purge_known = at->purge_known && epoch == at->source_epoch;
     at->source_epoch = epoch;
-    if (at->lacked_epoch > 0) // this leader may have it
+    if (at->lacked_epoch > 0 && at->last_epoch < 0) // this leader may have it
         at->last_epoch = at->lacked_epoch;
     at->lacked_epoch = 0;
     at->checked = false;
@@ -110,7 +110,8 @@ static enum mirror_step check_last(struct mirror_position *at, struct slice *rec
 //     after a loss      | epoch 0             | epoch 2 |    the same answer as the new replica's
 //
 // Only the second answer proves a divergence. After the other, the fetch is repeated without an epoch. The
-// third log then gives itself away by a batch of the older epoch where the new replica has its gap.
+// third log then gives itself away by a batch of the older epoch where the new replica has its gap. If
+// compaction has removed those batches too, the loss goes unnoticed, and the copy keeps the lost records.
 static enum mirror_step on_diverging(struct mirror_position *at, const struct mirror_response *r,
                                      struct errmsg *why)
 {
@@ -283,7 +284,7 @@ void mirror_appended(struct mirror_position *at, const struct mirror_move *move,
     if (last) {
         mirror_position_set_last(at, last, now);
         at->last_epoch = batch_leader_epoch(last);
-        at->lacked_epoch = 0;
+        at->lacked_epoch = batch_count(last) > 0 ? 0 : at->lacked_epoch;
         at->log_end = batch_next_offset(last);
         at->empty = at->unwritten = false;
     }
