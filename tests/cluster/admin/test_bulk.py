@@ -10,6 +10,7 @@ import pytest
 from fake_kafka import FakeKafka
 
 INVALID_REQUEST = 42
+THROTTLING_QUOTA_EXCEEDED = 89
 CHANGING = ['CreateTopics', 'CreatePartitions', 'DeleteTopics', 'IncrementalAlterConfigs', 'AlterClientQuotas', 'AlterUserScramCredentials']
 ASKING = ['Metadata', 'DescribeConfigs', 'DescribeDelegationToken', 'DescribeLogDirs', 'ListOffsets', 'DescribeReplicas']
 
@@ -86,7 +87,7 @@ def test_a_client_that_deletes_too_many_at_once_loses_no_undo(cluster):
     apply(node.address, document)
     left, rounds = [topic['name'] for topic in document['topics']], 0
     while left:
-        answers = messages.call(node.port, 'DeleteTopics', 5, {'topicNames': left, 'timeoutMs': 60000})['responses']
+        answers = messages.Connection(node.port).call('DeleteTopics', 5, {'topicNames': left, 'timeoutMs': 60000})['responses']
         left, rounds = [answer['name'] for answer in answers if answer['errorCode'] == THROTTLING_QUOTA_EXCEEDED], rounds + 1
     assert rounds > 1
     assert [entry['state'] for entry in json.loads(kraft.admin(node.address, 'history', '-o', 'json').stdout)] == ['kept'] * 600
