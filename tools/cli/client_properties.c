@@ -39,6 +39,9 @@ static const char *const librdkafka_keys[] = {"sasl.username",
 static const char *const java_keys[] = {"sasl.jaas.config", "ssl.truststore.*", "ssl.keystore.type",
                                         "config.providers*", NULL};
 
+// A value of these that is misread fails the login. Any other may cost at most a warning.
+static const char *const exact_keys[] = {"ssl.*", "sasl.oauthbearer.*", NULL};
+
 bool client_properties_match(const char *key, const char *const *patterns)
 {
     while (*patterns && fnmatch(*patterns, key, 0) != 0)
@@ -90,8 +93,8 @@ static int read_entry(struct reading *r, struct slice line, unsigned number, boo
                      number, key);
     else if (*taken)
         set(r->values, key, value);
-    else if (!r->doubt.text[0] && !strpbrk(key, "#! \t:") && fnmatch("*.pem", key, 0) != 0 &&
-             depends_on_rules(value))
+    else if (!r->doubt.text[0] && client_properties_match(key, exact_keys) && !strpbrk(key, " \t:") &&
+             fnmatch("*.pem", key, 0) != 0 && depends_on_rules(value))
         (void)err_set(&r->doubt, ERR_INVALID,
                       "line %u: Java and librdkafka read the value of %s differently. Write a backslash as "
                       "\\u005c, and a character outside ASCII as \\uXXXX",

@@ -134,6 +134,7 @@ def test_a_value_that_could_be_read_in_two_ways_is_refused(node, run, tmp_path):
         said = cluster(f'ssl.key.password={value}', 2)
         assert 'line 2: Java and librdkafka read the value of ssl.key.password differently' in said and 'hid' not in said
     assert 'line 2: the value of sasl.password is not UTF-8' in cluster('sasl.password=hidd\u00e9n', 2, 'latin-1')
+    cluster('client.id=z\u00fcrich\rsasl.kerberos.kinit.cmd=a\\b', 0)
     cluster('client.id=a\\u005cb\\u00e9\r# caf\u00e9 = a\\b', 0, 'latin-1')
     cluster('client.id=a\\\\b\rssl.truststore.type=PEM', 0)
 
