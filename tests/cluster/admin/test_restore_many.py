@@ -143,6 +143,19 @@ def test_the_pause_outlasts_a_restart_and_an_undone_deletion_and_health_tells_of
     sites.until('no reminder', lambda: 'cleanup resume' not in site.admin('health', check=False).stdout)
 
 
+@pytest.mark.slow
+def test_the_trim_of_a_held_topic_can_be_undone_although_its_records_are_old(aged):
+    site, copy = aged.site, aged.restore('orders', '--at', 'newest', '-c', 'retention.ms=1000')
+    trim(site, copy, 2)
+    for number in range(2):
+        filled(site, f'other{number}', configs={'retention.ms': 1000})
+        site.produce(f'other{number}', wire.batch([b'c']))
+        sites.until('a pass of retention', lambda number=number: site.offset(f'other{number}', sites.EARLIEST) == 1)
+    entry, = [entry for entry in json.loads(site.admin('history', '-o', 'json').stdout) if copy in entry['what']]
+    site.admin('undo', str(entry['id']), '--as', 'back')
+    assert records(site, 'back') == [(0, 'a'), (1, 'b')]
+
+
 def test_a_restore_keeps_to_the_connections_that_the_store_takes(cluster, tmp_path):
     files, places, lock = 40, set(), threading.Lock()
     site = sites.Site([cluster.single(extra=dict(sites.SINGLE))])

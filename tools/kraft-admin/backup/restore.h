@@ -35,6 +35,7 @@ struct restore {
     json_t *given;                      // the configs of the options
     json_t *rows;                       // of the output
     enum restore_pass pass;
+    bool has_work;             // the check has accepted a topic that is not finished
     bool has_retention;        // a topic that the check has accepted would delete old records
     bool can_hold;             // the controller has last said that it can pause the cleanup of single topics
     bool holds_cleanup;        // it must do so for the topics of this restore

@@ -274,8 +274,9 @@ static int pause_cluster(struct admin *a)
 static int carry_out(const struct plan *p)
 {
     struct admin *a = p->r->a;
-    p->r->holds_cleanup = p->r->has_retention && p->r->can_hold;
-    int status = p->r->has_retention && !p->r->can_hold ? pause_cluster(a) : ADMIN_OK;
+    bool pauses = p->r->has_retention && p->r->has_work;
+    p->r->holds_cleanup = pauses && p->r->can_hold;
+    int status = pauses && !p->r->can_hold ? pause_cluster(a) : ADMIN_OK;
     if (status != ADMIN_OK)
         return status;
     if (p->r->holds_cleanup)

@@ -99,6 +99,7 @@ static int check_for_snapshot(const struct restore_job *j)
 {
     struct restore *r = j->r;
     r->has_retention |= restore_configs_have_retention(j);
+    r->has_work = true;
     if (j->phase == BACKUP_RESTORE_NONE && !args_flag(&j->a->args, "dry-run")) // while the listing runs
         read_ahead_begin(j->run.reads, j->run.series);
     claim_room(j);
@@ -135,8 +136,10 @@ static void check(struct restore *r, const struct restore_jobs *jobs)
     restore_controller_validate(jobs);
     const struct restore_jobs finished = restore_jobs_where(jobs, is_finished),
                               to_do = restore_jobs_where(jobs, is_to_do);
-    for (size_t i = 0; i < finished.count; i++)
+    for (size_t i = 0; i < finished.count; i++) {
         claim_room(finished.at[i]);
+        r->has_retention |= restore_configs_have_retention(finished.at[i]); // as in the run that began it
+    }
     restore_brokers_check_finished(&finished);
     if (r->pass != RESTORE_ARCHIVE)
         keep_defaults(&to_do);

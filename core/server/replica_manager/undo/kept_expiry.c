@@ -11,6 +11,7 @@
 #include "core/server/replica_manager/replica_retention.h"
 #include "core/server/replica_manager/undo/kept_review.h"
 #include "storage/undo/kept_segments.h"
+#include "core/metadata/cleanup_hold.h"
 
 #define LIMIT_BYTES_MIN (1 << 20)
 #define DEFAULT_RETENTION_MS (7LL * 86400000)
@@ -53,12 +54,14 @@ static uint64_t size_of_later(const struct review *r, struct log_dir *dir, struc
 static int64_t size_of_replica(const struct review *r, const struct kept_log_name *name)
 {
     const struct broker_settings *s = r->m->env->settings;
+    struct config_chain chain =
+        image_configs(r->applied, s->config, s->id, CONFIG_RESOURCE_BROKER, SLICE_NULL);
+    if (config_resolve_bool(&chain, CONFIG_KIND_BROKER, CLEANUP_PAUSED_KEY) ||
+        cleanup_hold_covers(r->applied, name->topic_id))
+        return -1;
     struct partition *p = replica_manager_find(r->m, &name->topic_id, name->partition);
-    if (p == NULL) {
-        struct config_chain chain =
-            image_configs(r->applied, s->config, s->id, CONFIG_RESOURCE_BROKER, SLICE_NULL);
-        return config_resolve_bool(&chain, CONFIG_KIND_BROKER, CLEANUP_PAUSED_KEY) ? -1 : 0;
-    }
+    if (p == NULL)
+        return 0;
     int64_t bytes = -1;
     if (partition_lock_soon(p)) {
         if (p->log != NULL && p->rules->log->cleanup_delete)
