@@ -140,13 +140,40 @@ static struct rhythm rhythm_of_schedule(const struct location *last)
     return rhythm;
 }
 
+static bool was_used_once(const struct location *l)
+{
+    return l->times[0] - l->times[l->count - 1] < RHYTHM_GAP_MS_MIN;
+}
+
+static struct slice name_before(const struct location *l, struct slice later, struct arena *arena)
+{
+    return slice_str(
+        arena_printf(arena, SLICE_FMT " and then " SLICE_FMT, SLICE_ARG(l->name), SLICE_ARG(later)));
+}
+
+// One backup by hand to another place continues a dead schedule just as a move would, and its name alone
+// would send a person to the wrong job. So a location that was used once is named with its predecessor, and
+// with the last one that was used more often.
+static struct slice name_of_schedule(const struct location *last, struct arena *arena)
+{
+    struct slice name = arena_dup_slice(arena, last->name);
+    if (!last->before || !was_used_once(last))
+        return name;
+    if (!slice_equal(last->before->name, last->name))
+        name = name_before(last->before, name, arena);
+    const struct location *regular = last->before;
+    while (regular && was_used_once(regular))
+        regular = regular->before;
+    return regular && regular != last->before ? name_before(regular, name, arena) : name;
+}
+
 static struct stopped_schedule describe_stop(const struct location *l, struct rhythm rhythm, time_ms now,
                                              struct arena *arena)
 {
     time_ms period = (rhythm.period_ms + MINUTE_MS / 2) / MINUTE_MS * MINUTE_MS;
     return (struct stopped_schedule){
         .id = l->id,
-        .location = arena_dup_slice(arena, l->name),
+        .location = name_of_schedule(l, arena),
         .overdue_at = rhythm.overdue_at,
         .evidence = arena_printf(arena, "%s every %s, the last %s ago", l->is_whole ? "whole" : "partial",
                                  units_period(period).text, units_period(now - l->times[0]).text)};

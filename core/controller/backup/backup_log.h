@@ -23,8 +23,8 @@ struct last_backup {
 };
 
 struct stopped_schedule {
-    log_offset id; // of its entry in the history. Another backup changes it
-    struct slice location;
+    log_offset id;         // of its entry in the history. Another backup changes it
+    struct slice location; // "s3://a and then /b" if the last one was used only once
     time_ms overdue_at;
     const char *evidence; // "every 1 h, the last 5.2 h ago"
 };

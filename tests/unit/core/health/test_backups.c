@@ -199,6 +199,18 @@ static void a_schedule_may_move_beside_another(void **state)
     assert_int_equal(private_state_section(cluster_op(&k)->image, PRIVATE_BACKUPS)->entries_count, 64);
 }
 
+static void backups_by_hand_do_not_hide_the_name_of_a_dead_schedule(void **state)
+{
+    report_days("s3://a", 0, 10);
+    report_days("/x", 15, 16);
+    report("/x", true, MONDAY + 15 * DAY + MINUTE);
+    expect_stopped(30, "s3://a and then /x");
+    report_days("/y", 16, 17);
+    expect_stopped(30, "s3://a and then /x and then /y");
+    report_days("/y", 17, 19);
+    expect_stopped(30, "/y");
+}
+
 static void partial_backups_replace_no_whole_ones(void **state)
 {
     report_days("/a", 0, 10);
@@ -245,6 +257,7 @@ TEST_GROUP("backups")
         TEST(tries_within_an_hour_are_no_schedule),
         TEST(a_frequent_schedule_is_watched_like_an_hourly_one),
         TEST(a_schedule_may_move_beside_another),
+        TEST(backups_by_hand_do_not_hide_the_name_of_a_dead_schedule),
         TEST(partial_backups_replace_no_whole_ones),
         TEST(a_time_from_a_clock_that_was_ahead_hides_no_stop),
         TEST(an_ended_schedule_keeps_its_age_and_can_begin_again),
