@@ -5,6 +5,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <strings.h>
 
 #include "core/base/base64.h"
 #include "core/base/hex.h"
@@ -227,14 +228,17 @@ static enum store_class class_of(const char *name)
                                           "REDUCED_REDUNDANCY",
                                           "EXPRESS_ONEZONE",
                                           "OUTPOSTS",
+                                          "REGIONAL",
+                                          "MULTI_REGIONAL",
+                                          "DURABLE_REDUCED_AVAILABILITY",
                                           "NEARLINE",
                                           "COLDLINE"};
     for (size_t i = 0; i < sizeof instant / sizeof *instant; i++)
-        if (strcmp(name, instant[i]) == 0)
+        if (strcasecmp(name, instant[i]) == 0)
             return STORE_CLASS_INSTANT;
-    if (strcmp(name, "GLACIER") == 0 || strcmp(name, "DEEP_ARCHIVE") == 0)
+    if (strcasecmp(name, "GLACIER") == 0 || strcasecmp(name, "DEEP_ARCHIVE") == 0)
         return STORE_CLASS_ARCHIVE;
-    return strcmp(name, "INTELLIGENT_TIERING") == 0 ? STORE_CLASS_TIERING : STORE_CLASS_UNKNOWN;
+    return strcasecmp(name, "INTELLIGENT_TIERING") == 0 ? STORE_CLASS_TIERING : STORE_CLASS_UNKNOWN;
 }
 
 static void page_element_cb(void *data, const char *path, const char *text)
