@@ -7,6 +7,7 @@ import shlex
 import subprocess
 from pathlib import Path
 
+import foreign
 import guarded
 import kraft
 import monitoring
@@ -53,6 +54,15 @@ def test_all_views_give_the_age_of_the_last_whole_backup(cluster, tmp_path):
     (other.location / 'orders/2').touch()
     other.run('create', status=1)
     assert health(site)['backup']['time_ms'] == known['time_ms']
+
+
+def test_a_backup_says_that_a_dead_older_node_turns_the_watch_off(cluster, tmp_path):
+    site = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+    filled(site, 'orders', b'v')
+    foreign.register_kafka_broker(site[1], 9)
+    backup = Backup(site, tmp_path / 'backup')
+    backup.run('create')
+    assert 'note: the cluster does not notice when backups stop' in backup.said
 
 
 def test_the_rights_of_the_guide_suffice(cluster, tmp_path):
@@ -104,7 +114,7 @@ def test_a_stopped_schedule_warns_until_it_runs_again_or_is_accepted(cluster, tm
 
 @pytest.mark.slow
 @pytest.mark.parametrize('old', ['broker', 'controller'])
-def test_a_backup_succeeds_in_silence_beside_a_node_of_0_7(cluster, tmp_path, old):
+def test_a_backup_succeeds_beside_a_node_of_0_7(cluster, tmp_path, old):
     controller = cluster.add(1, roles='controller')
     broker = cluster.add(2, roles='broker', bootstrap=controller.bootstrap, extra=dict(sites.SINGLE))
     controller.format(cluster.cluster_id, '--standalone')
@@ -119,7 +129,7 @@ def test_a_backup_succeeds_in_silence_beside_a_node_of_0_7(cluster, tmp_path, ol
     def knows_a_backup():
         site.admin('health', '--wait', '60')
         backup.run('create')
-        assert backup.said == ''
+        assert backup.said == '' or (backup.said.count('\n') == 1 and 'is registered' in backup.said)
         return 'backup' in health(site)
     assert not knows_a_backup()
     old_program = node.program

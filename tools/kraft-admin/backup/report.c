@@ -18,7 +18,7 @@ static struct slice name_of(struct admin *a, const char *location)
     return slice_str(name);
 }
 
-// The snapshot is stored, so nothing here fails the run. A cluster with older nodes keeps no reports, and a
+// The snapshot is stored, so nothing here fails the run. Only a node of this release knows the request, and a
 // user without cluster-action has been told of that lack already.
 void backup_report(const struct backup *b, bool is_whole)
 {
@@ -35,9 +35,15 @@ void backup_report(const struct backup *b, bool is_whole)
         err = admin_call_within(a, patience, KP_API_REPORT_BACKUP, &q, &r);
     } while ((err != 0 ? backup_may_pass(err) : kafka_error_is_retriable(r.error_code)) &&
              admin_retry_within(a, patience, &since_ms));
+    if (err == 0 && r.error_code == KE_UNSUPPORTED_VERSION) {
+        (void)admin_refused(
+            a, "note: the cluster does not notice when backups stop while a node of Apache Kafka "
+               "or of Kraft before 0.8.0 is registered, even one that is down. Upgrade each "
+               "such node, or remove it from the cluster");
+        return;
+    }
     if (err == ERR_UNSUPPORTED ||
-        (err == 0 && (r.error_code == KE_NONE || r.error_code == KE_UNSUPPORTED_VERSION ||
-                      r.error_code == KE_CLUSTER_AUTHORIZATION_FAILED)))
+        (err == 0 && (r.error_code == KE_NONE || r.error_code == KE_CLUSTER_AUTHORIZATION_FAILED)))
         return;
     (void)admin_refused(a, "warning: the snapshot is stored, but 'kraft-admin health' may not know of it: %s",
                         err != 0 ? a->err.text : kafka_error_name(r.error_code));
