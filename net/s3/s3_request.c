@@ -40,7 +40,7 @@ static const struct refusal {
      "the bucket does not exist: create it, or correct rsm.config.storage.s3.bucket.name"},
     {"InvalidObjectState",
      {ERR_STATE, ONCE},
-     "the object is archived: restore it, and remove the bucket's lifecycle rule"},
+     "the object is archived: thaw it with the store's own tools, and remove the bucket's lifecycle rule"},
     {"RequestTimeTooSkewed",
      {ERR_STATE, ONCE},
      "the clocks of this machine and the store differ by over 15 minutes"},

@@ -264,7 +264,8 @@ def test_a_topic_with_an_archived_file_is_copied_again(backup, s3, site, storage
     assert 'archived' not in backup.said
 
 
-@pytest.mark.parametrize(('storage_class', 'reads'), [('GLACIER_IR', 1), ('INTELLIGENT_TIERING', 1), ('ARCHIVE', 3)])
+@pytest.mark.parametrize(('storage_class', 'reads'), [('GLACIER_IR', 1), ('INTELLIGENT_TIERING', 1), ('ARCHIVE', 3), ('Standard', 1), ('REGIONAL', 1),
+                                                      ('MULTI_REGIONAL', 1)])
 def test_files_that_can_be_read_stay_in_use(backup, s3, site, storage_class, reads):
     topic = f'cold-{storage_class}'
     archive(s3, back_up_thrice(backup, s3, site, topic, 10), storage_class, is_readable=True)
@@ -273,15 +274,19 @@ def test_files_that_can_be_read_stay_in_use(backup, s3, site, storage_class, rea
     assert 'archived' not in backup.said and sum('.log' in url for _, url, _ in s3.requests) == reads
 
 
-@pytest.mark.parametrize('part', ['_lists/', '_snapshots/', '/'])
-def test_an_archived_manifest_does_not_stop_the_backups(backup, s3, site, part):
-    topic = f'listed-{len(part)}'
+def back_up_with_a_list(backup, site, topic):
     site.create_topic(topic, [[1]] * 33)
     for partition in range(33):
         site.produce(topic, sites.keyed(b'k', b'v'), partition=partition)
-    backup.create(topic)
+    return backup.create(topic)['snapshot']
+
+
+@pytest.mark.parametrize('part', ['_lists/', '_snapshots/', '/'])
+def test_an_archived_manifest_does_not_stop_the_backups(backup, s3, site, part):
+    topic = f'listed-{len(part)}'
+    back_up_with_a_list(backup, site, topic)
     archive(s3, keys(s3, part), 'GLACIER')
-    backup.create(topic, new_records=33)
+    backup.create(topic, series=2, new_records=33)
     assert 'is archived' in backup.said
     backup.run('verify', '--at', 'newest')
     backup.create(topic, new_records=0)
@@ -292,3 +297,85 @@ def test_a_bucket_that_archives_at_once_fails_the_run(backup, s3, site):
     s3.fail(403, 'InvalidObjectState', method='GET', pattern=r'\.log')
     backup.run('create', 'frozen', status=1)
     assert 'archives new files at once' in backup.said and backup.run('list')[0]['state'] == 'incomplete'
+
+
+def has_topic(site, topic):
+    return topic in site.admin('topics', 'list').stdout.split()
+
+
+@pytest.mark.parametrize(('storage_class', 'which'), [('GLACIER', 1), ('ColdArchive', 1), (None, 0)])
+def test_a_restore_changes_nothing_until_its_files_are_thawed(backup, s3, site, storage_class, which):
+    """An exact time accepts the missing file, which must not hide the archived one."""
+    topic = f'thawed-{storage_class}'
+    files = back_up_thrice(backup, s3, site, topic, 2)
+    archived, exact = {files[which]}, backup.snapshots()[-1]
+    archive(s3, archived, storage_class)
+    missing = s3.objects.pop(files[2])
+    for options in [], ['--at', 'newest'], ['--at', exact, '--dry-run'], ['--at', exact]:
+        backup.run('restore', topic, '--as', 'too-soon', *options, status=1)
+        assert f'Thaw those in {backup.location}/{topic}/1/' in backup.said and not has_topic(site, 'too-soon')
+    s3.objects[files[2]] = missing
+    archived.clear()
+    assert site.values(backup.restore_at(topic)) == ['v'] * 3
+
+
+def test_a_snapshot_with_archived_files_is_not_recommended(backup, s3, site):
+    filled(site, 'advised', b'old')
+    backup.create('advised')
+    old = keys(s3, '.log')
+    archive(s3, old, 'GLACIER')
+    backup.create('advised', series=2)
+    del s3.objects[(keys(s3, '.log') - old).pop()]
+    backup.run('restore', 'advised', '--as', 'ill-advised', '--at', 'newest', status=1)
+    assert 'that has all its files' not in backup.said
+    assert [row['files'] for row in backup.run('verify', status=1)] == ['archived', 'damaged']
+
+
+def test_an_archived_list_of_files_is_no_damage(backup, s3, site):
+    exact = back_up_with_a_list(backup, site, 'unharmed')
+    archive(s3, keys(s3, '_lists/'), 'GLACIER')
+    row, = backup.run('verify', status=1)
+    assert (row['files'], row['intact']) == ('archived', False) and 'thaw it' in backup.said and 'damaged' not in backup.said
+    for options in [], ['--at', exact]:
+        assert backup.run('restore', 'unharmed', '--as', 'too-soon', *options, status=1) == [] and 'thaw it' in backup.said
+
+
+@pytest.mark.parametrize('part', ['_snapshots/', '_lists/'])
+def test_an_archived_manifest_keeps_its_files_until_it_expires(backup, s3, site, part):
+    topic = f'expired-{len(part)}'
+    back_up_with_a_list(backup, site, topic)
+    old = set(s3.keys())
+    archive(s3, keys(s3, part), 'GLACIER')
+    let_pass(s3, 48)
+    backup.run('expire', '--keep-last', '1', status=1)
+    assert set(s3.keys()) == old and 'thaw it' in backup.said
+    backup.create(topic, series=2)
+    assert [row['state'] for row in backup.run('list')] == ['archived' if part == '_snapshots/' else 'selected topics', 'selected topics']
+    backup.run('expire', '--keep-last', '2', status=1)
+    assert set(s3.keys()) >= old
+    assert backup.run('expire', '--keep-last', '1')['snapshots'] == 1 and not set(s3.keys()) & old
+    backup.run('verify')
+
+
+def test_an_incomplete_snapshot_pushes_out_no_archived_one(backup, s3, site):
+    filled(site, 'last-good', b'v')
+    backup.create('last-good')
+    good = keys(s3, '_snapshots/')
+    s3.fail(403, 'InvalidObjectState', method='GET', pattern=r'\.log')
+    archive(s3, good, 'GLACIER')
+    backup.run('create', 'last-good', status=1)
+    backup.run('expire', '--keep-last', '1', status=1)
+    assert keys(s3, '_snapshots/') > good
+
+
+def test_a_series_that_follows_an_archived_snapshot_is_the_newest(backup, s3, site):
+    filled(site, 'numbered', b'a')
+    backup.create('numbered')
+    del s3.objects[keys(s3, '.log').pop()]
+    backup.create('numbered', series=2)
+    archived = keys(s3, '_snapshots/')
+    archive(s3, archived, 'GLACIER')
+    site.write('numbered', b'b')
+    backup.create('numbered', series=3)
+    archived.clear()
+    assert site.values(backup.restore('numbered', '--series', 'newest')) == ['a', 'b']

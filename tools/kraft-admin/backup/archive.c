@@ -97,10 +97,24 @@ static int read_old_manifests(struct archive *ar, const char *topic, enum archiv
             err = series_read(ar->store, key.text, &s, &ar->a->err);
         if (s)
             add_series(ar, list, s);
+        ar->has_archived |= err == LOCATION_ARCHIVED;
         err = err == ERR_NOTFOUND || (err == LOCATION_ARCHIVED && depth == ARCHIVE_NEWEST) ? 0 : err;
     }
     json_decref(folders);
     return err;
+}
+
+// A run cannot wait for an archived list of files, so it ends that series as it does a damaged one.
+static int read_topic(struct archive *ar, struct snapshot *snapshot, const char *topic,
+                      enum archive_depth depth, struct series **out)
+{
+    int err = snapshot_read_topic(snapshot, topic, out, &ar->a->err);
+    if (err != LOCATION_ARCHIVED || depth != ARCHIVE_NEWEST)
+        return err;
+    json_int_t number = json_integer_value(json_array_get(json_object_get(snapshot->topics, topic), 0));
+    *out = series_new_damaged(topic, (int)number, err, ar->a->err.text);
+    (*out)->snapshot = snapshot->name.number;
+    return 0;
 }
 
 // A topic without a folder has no file to go on from, so a new one does not cost a look at every snapshot.
@@ -116,13 +130,14 @@ int archive_read(struct archive *ar, const json_t *names, enum archive_depth dep
             (void)admin_refused(ar->a, "warning: the topics of snapshot %s are copied again: %s",
                                 snapshot_label(&snapshot.name).text, ar->a->err.text);
             snapshot_close(&snapshot);
+            ar->has_archived = true;
             return ADMIN_OK;
         }
         wants_more = depth == ARCHIVE_ALL;
         for (size_t i = 0; err == 0 && i < count; i++) {
             struct series *s = NULL;
             if (depth == ARCHIVE_ALL || !lists[i])
-                err = snapshot_read_topic(&snapshot, names_at(names, i), &s, &ar->a->err);
+                err = read_topic(ar, &snapshot, names_at(names, i), depth, &s);
             if (s)
                 add_series(ar, &lists[i], s);
             wants_more |= !lists[i] && json_object_get(ar->folders, names_at(names, i));
@@ -135,5 +150,7 @@ int archive_read(struct archive *ar, const json_t *names, enum archive_depth dep
     for (size_t i = 0; depth == ARCHIVE_ALL && i < count; i++)
         for (struct series *s = lists[i]; s; s = s->older)
             series_count_listed(s);
+    if (err == LOCATION_ARCHIVED)
+        err_prefix(&ar->a->err, "without --at, a restore needs all snapshots");
     return backup_status(ar->a, err);
 }

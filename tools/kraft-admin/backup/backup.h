@@ -122,8 +122,9 @@ struct archive {
     struct object_store *store;
     struct snapshot_list snapshots;
     struct file_list_reader *lists;
-    json_t *folders; // their topics, as keys
-    bool has_damage; // a snapshot could not be read, and a warning has said so
+    json_t *folders;   // their topics, as keys
+    bool has_damage;   // a snapshot could not be read, and a warning has said so
+    bool has_archived; // ARCHIVE_NEWEST has done without a manifest that the bucket has archived
 };
 
 enum archive_depth {

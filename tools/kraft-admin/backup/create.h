@@ -73,6 +73,7 @@ struct topic_backup {
     struct live_topic *live; // in the present moment; NULL if that lacks it
     struct series *series;   // NULL if it has none yet
     int64_t last_snapshot;   // the number of the newest one that has the topic; else 0
+    int hidden_number;       // no series in an archived manifest has a higher one; 0 if the run has met none
     uint32_t id;             // in the keys of new files
     bool compacted;
     int64_t delete_retention_ms;
@@ -121,15 +122,6 @@ void coverage_check(const struct backup *b, const json_t *selection);
 
 // ---- archived.c
 
-// The objects in a topic's folder, by key.
-struct topic_listing {
-    json_t *sizes, *times;
-    json_t *classes; // enum store_class, unless that is zero
-};
-
-// Returns 0, or LOCATION_ARCHIVED or an error of the store with a->err.
-int archived_check_series(const struct backup *b, const struct series *s,
-                          const struct topic_listing *listing);
 void archived_check_upload(const struct backup *b); // adds to b->failed
 
 // ---- report.c

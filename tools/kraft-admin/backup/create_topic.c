@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Brings the series of one topic up to the moment of a snapshot, or begins a new one.
 #include "core/metadata/mirror/mirror_configs.h"
+#include "tools/kraft-admin/backup/archived.h"
 #include "tools/kraft-admin/backup/create.h"
 #include "tools/kraft-admin/session/group_client.h"
 
@@ -108,7 +109,7 @@ static void note_starts(const struct topic_backup *t)
 
 // Takes the last partial manifest since the topic's last snapshot whose files have all arrived. *out: NULL if
 // none.
-static int find_partial(struct topic_backup *t, const struct topic_listing *listing, struct series **out)
+static int find_partial(struct topic_backup *t, struct file_listing *listing, struct series **out)
 {
     json_t *sizes = listing->sizes;
     json_t *found = json_array();
@@ -118,7 +119,7 @@ static int find_partial(struct topic_backup *t, const struct topic_listing *list
         if (o.kind != OBJECT_PARTIAL)
             continue;
         json_array_append_new(t->partials, json_string(key));
-        if (!t->series || o.snapshot > t->series->snapshot)
+        if (t->series ? o.snapshot > t->series->snapshot : o.number >= t->hidden_number)
             json_array_append_new(found,
                                   json_pack("{s:s, s:I}", "key", key, "written", (json_int_t)o.written));
     }
@@ -128,7 +129,7 @@ static int find_partial(struct topic_backup *t, const struct topic_listing *list
         struct series *s;
         err = series_read(t->b->store, field_text(json_array_get(found, i), "key"), &s, &t->b->a->err);
         if (s && !s->damage && is_of_topic(s, t->live) && series_find_files(s, sizes, NULL) == 0 &&
-            (err = archived_check_series(t->b, s, listing)) == 0)
+            (err = archived_check_series(listing, s, NEEDED_LATER, &t->b->a->err)) == 0)
             *out = s;
         else
             series_free(s);
@@ -138,22 +139,26 @@ static int find_partial(struct topic_backup *t, const struct topic_listing *list
     return err;
 }
 
-static int add_entry_cb(void *data, const struct store_entry *e)
+// An archived snapshot hides the numbers of its series, but can come back. A restore would then take one of
+// them for newer than a series with a lower number. So their folders must tell the numbers.
+static int list_files(struct topic_backup *t, struct file_listing *listing)
 {
-    const struct topic_listing *l = data;
-    json_object_set_new(l->sizes, e->key, json_integer((json_int_t)e->bytes));
-    json_object_set_new(l->times, e->key, json_integer(e->modified));
-    if (e->storage_class != STORE_CLASS_INSTANT)
-        json_object_set_new(l->classes, e->key, json_integer(e->storage_class));
-    return 0;
+    int err = file_listing_add(listing, series_folder(t->name).text, &t->b->a->err);
+    for (void *it = json_object_iter(listing->sizes); it && t->b->archive.has_archived;
+         it = json_object_iter_next(listing->sizes, it)) {
+        struct series_object o = series_parse_key(json_object_iter_key(it));
+        if (o.kind != OBJECT_FOREIGN && o.number > t->hidden_number && o.number < SERIES_NUMBER_MAX)
+            t->hidden_number = o.number;
+    }
+    return err;
 }
 
 // Also returns BACKUP_BROKEN.
-static int check_files(const struct topic_backup *t, const struct topic_listing *listing)
+static int check_files(const struct topic_backup *t, struct file_listing *listing)
 {
     struct admin *a = t->b->a;
     int err = series_find_files(t->series, listing->sizes, &a->err);
-    err = err != 0 ? err : archived_check_series(t->b, t->series, listing);
+    err = err != 0 ? err : archived_check_series(listing, t->series, NEEDED_LATER, &a->err);
     if (err == 0)
         return ADMIN_OK;
     err_prefix(&a->err, "%s", t->name);
@@ -165,12 +170,10 @@ static int take_up(struct topic_backup *t)
 {
     struct admin *a = t->b->a;
     struct series *s = t->series, *partial = NULL;
-    struct topic_listing listing = {json_object(), json_object(), json_object()};
+    struct file_listing listing = file_listing_new(t->b->store, backup_is_in_s3(a));
     int status = ADMIN_OK;
     if (json_object_get(t->b->archive.folders, t->name) &&
-        (store_list(t->b->store, series_folder(t->name).text, STORE_ALL, add_entry_cb, &listing, NULL,
-                    &a->err) != 0 ||
-         find_partial(t, &listing, &partial) != 0)) {
+        (list_files(t, &listing) != 0 || find_partial(t, &listing, &partial) != 0)) {
         status = admin_refused(a, "%s: %s", t->name, a->err.text);
     } else if (partial) {
         partial->is_stored = s && s->number == partial->number;
@@ -190,9 +193,7 @@ static int take_up(struct topic_backup *t)
     }
     if (status == ADMIN_OK && t->series)
         lapsed_lock_note_files(t, listing.times);
-    json_decref(listing.sizes);
-    json_decref(listing.times);
-    json_decref(listing.classes);
+    file_listing_fini(&listing);
     return status;
 }
 
@@ -200,6 +201,7 @@ static int take_up(struct topic_backup *t)
 static void begin_series(struct topic_backup *t)
 {
     int number = t->series ? t->series->number + t->series->is_stored : 1;
+    number = number > t->hidden_number ? number : t->hidden_number + 1;
     if (t->series && t->series->is_stored)
         (void)admin_refused(t->b->a, "warning: %s. Series %d begins, and the older backup stays as it is",
                             t->b->a->err.text, number);

@@ -209,6 +209,9 @@ static int find_unlisted(struct sweep *s)
                             it == json_object_iter(s->manifests));
     if (err == ERR_CORRUPT)
         err_prefix(why, "no file is deleted until this manifest has expired or is removed");
+    if (err == LOCATION_ARCHIVED)
+        err_prefix(why,
+                   "no file is deleted while a manifest that stays cannot be read, since it may need any");
     return err == ERR_NOTFOUND ? err_set(why, ERR_BUSY, "another command has removed a manifest meanwhile")
                                : err;
 }

@@ -8,8 +8,9 @@ struct inspection {
     struct object_store *store;
     struct transfer transfers[TRANSFERS];
     struct file_list_reader *lists;
-    json_t *verdicts; // for the key of each file that was read, whether it is intact
+    json_t *verdicts; // for the key of each file that was read, the error or 0
     size_t flaws;     // found so far; a shared file counts each time
+    size_t archived;  // likewise. Only the first is named, since a rule archives thousands
     json_t *rows;
 };
 
@@ -17,6 +18,11 @@ struct inspection {
 
 static int count_flaw(struct inspection *n, int err)
 {
+    if (err == LOCATION_ARCHIVED) {
+        if (n->archived++ == 0)
+            (void)admin_refused(n->a, "%s%s", n->verdicts ? "" : "warning: ", n->a->err.text);
+        return 0;
+    }
     if (!location_is_damage(err))
         return err;
     (void)backup_status(n->a, err);
@@ -28,12 +34,13 @@ static int finish_reads(struct inspection *n, const struct series *s, partition_
 {
     for (struct transfer *t = n->transfers; t < n->transfers + count; t++) {
         int err = transfer_wait(t, &n->a->err);
-        if (err != 0 && !location_is_damage(err))
-            return err;
-        if (err != 0)
+        if (location_is_damage(err)) {
             backup_report_loss(n->a, s, index, &t->file, n->a->err.text);
-        n->flaws += err != 0;
-        json_object_set_new(n->verdicts, t->key.text, json_boolean(err == 0));
+            n->flaws++;
+        } else if (count_flaw(n, err) != 0) {
+            return err;
+        }
+        json_object_set_new(n->verdicts, t->key.text, json_integer(err));
     }
     return 0;
 }
@@ -47,7 +54,8 @@ static int verify_partition(struct inspection *n, const struct series *s, partit
         for (; at < p->files_count && started < TRANSFERS; at++) {
             struct location_key key = series_file_key(s, index, &p->files[at]);
             const json_t *verdict = json_object_get(n->verdicts, key.text);
-            n->flaws += json_is_false(verdict);
+            n->flaws += location_is_damage((int)json_integer_value(verdict));
+            n->archived += json_integer_value(verdict) == LOCATION_ARCHIVED;
             if (!verdict)
                 transfer_start_get(&n->transfers[started++], n->store, key, p->files[at]);
         }
@@ -81,20 +89,30 @@ static int verify_snapshot(struct inspection *n, struct snapshot *s)
     return err;
 }
 
+static void add_verdict(json_t *row, bool is_damaged, bool is_archived)
+{
+    const char *undamaged = is_archived ? "archived" : "intact";
+    json_object_set_new(row, "intact", json_boolean(!is_damaged && !is_archived));
+    json_object_set_new(row, "files", json_string(is_damaged ? "damaged" : undamaged));
+}
+
 static int add_row(struct inspection *n, const struct snapshot_name *name)
 {
     struct snapshot s;
-    size_t before = n->flaws;
+    size_t flaws = n->flaws, archived = n->archived;
     int err = snapshot_open(&s, n->store, name, &n->a->err);
     snapshot_share_lists(&s, n->lists);
+    bool is_archived = err == LOCATION_ARCHIVED;
     bool has_expired = err == ERR_NOTFOUND && !args_flag(&n->a->args, "at");
     err = has_expired ? 0 : count_flaw(n, err);
     if (err == 0 && n->verdicts)
         err = verify_snapshot(n, &s);
     if (err == 0 && !has_expired) {
         json_t *row = snapshot_row(&s);
+        if (is_archived)
+            json_object_set_new(row, "state", json_string("archived"));
         if (n->verdicts)
-            json_object_set_new(row, "intact", json_boolean(n->flaws == before));
+            add_verdict(row, n->flaws > flaws, n->archived > archived);
         json_array_append_new(n->rows, row);
     }
     snapshot_close(&s);
@@ -108,7 +126,7 @@ static int inspect(struct admin *a, bool verifies)
                                           {"RECORDS", "{records|-}"},
                                           {"SIZE", "{bytes/size}"},
                                           {"STATE", "{state}"},
-                                          {verifies ? "FILES" : NULL, "{intact?intact:damaged}"}}};
+                                          {verifies ? "FILES" : NULL, "{files}"}}};
     struct inspection n = {.a = a, .verdicts = verifies ? json_object() : NULL, .rows = json_array()};
     struct snapshot_list list = {0};
     int status = backup_open_location(a, &n.store);
@@ -118,7 +136,11 @@ static int inspect(struct admin *a, bool verifies)
         status = backup_status(a, add_row(&n, &list.names[i]));
     if (status == ADMIN_OK)
         (void)admin_print(a, json_incref(n.rows), &view);
-    if (status == ADMIN_OK && n.flaws > 0)
+    if (status == ADMIN_OK && verifies && n.archived > 0)
+        status =
+            admin_refused(a, "archived files were not checked, and a restore cannot read them. Thaw them "
+                             "with the store's own tools, and leave them in the location");
+    if (json_array_size(n.rows) > 0 && n.flaws > 0)
         status = admin_refused(a, "replace each damaged file with a good copy, or move it out of the "
                                   "location. The next backup then copies what is missing anew");
     for (unsigned i = 0; i < TRANSFERS; i++)

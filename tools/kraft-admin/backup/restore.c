@@ -17,6 +17,7 @@ int restore_begin(struct restore *r, struct series *const *order, size_t count)
     if (status != ADMIN_OK)
         return status;
     r->room = restore_room_measure(r->a);
+    restore_files_expect(r->files, order, count);
     r->reads = read_ahead_open(r->store, order, count);
     return ADMIN_OK;
 }
@@ -106,7 +107,7 @@ static int restore_archive(struct restore *r, json_t *names)
     struct series **lists = mem_calloc(json_array_size(names) + 1, sizeof(struct series *));
     status = status != ADMIN_OK ? status : archive_read(&archive, names, ARCHIVE_ALL, lists);
     if (status == ADMIN_OK)
-        r->files = restore_files_list(r->store, names);
+        r->files = restore_files_list(r->store, backup_is_in_s3(r->a), names);
     status = status != ADMIN_OK ? status : restore_begin(r, lists, json_array_size(names));
     status = status != ADMIN_OK ? status : restore_topics(r, names, lists);
     restore_end(r);

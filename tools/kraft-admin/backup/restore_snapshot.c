@@ -313,7 +313,7 @@ static int restore_read(struct plan *p)
 static int restore_opened(struct plan *p)
 {
     struct restore *r = p->r;
-    r->files = restore_files_list(r->store, p->names);
+    r->files = restore_files_list(r->store, backup_is_in_s3(r->a), p->names);
     if (p->is_whole)
         backup_add_keys(p->names, p->snapshot.topics);
     if (strcmp(args_value(&r->a->args, "at"), snapshot_label(&p->snapshot.name).text) == 0)

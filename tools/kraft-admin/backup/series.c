@@ -16,6 +16,15 @@ struct series *series_new(const char *topic, int number)
     return s;
 }
 
+struct series *series_new_damaged(const char *topic, int number, int err, const char *why)
+{
+    struct series *s = series_new(topic, number);
+    s->damage = mem_strdup(why);
+    s->damage_err = err;
+    s->is_stored = true;
+    return s;
+}
+
 void series_free(struct series *list)
 {
     for (struct series *older; list; list = older) {

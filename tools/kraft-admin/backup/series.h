@@ -79,6 +79,7 @@ struct series_object {
 
 // ---- series.c
 struct series *series_new(const char *topic, int number);
+struct series *series_new_damaged(const char *topic, int number, int err, const char *why);
 void series_free(struct series *list); // with the older ones; NULL is allowed
 void series_grow(struct series *s, int32_t partitions);
 void series_add_file(struct series_partition *p, struct series_file file);
@@ -93,7 +94,8 @@ json_t *series_row(const struct series *s);
 // ---- series_manifest.c
 struct file_list_reader;
 void series_encode(const struct series *s, struct strbuf *out);
-// Reads the file lists too. *out may have `damage`, and is NULL after an error of the store.
+// Reads the file lists too. *out may have `damage`, and is NULL after an error of the store,
+// such as LOCATION_ARCHIVED.
 int series_decode(struct file_list_reader *lists, const char *topic, int number, struct slice text,
                   struct series **out, struct errmsg *why);
 // Appends the file whose other numbers are in `text`: its run, bytes, CRC-32C and records.
@@ -127,7 +129,5 @@ int series_list_topics(struct object_store *store, json_t *names, struct errmsg 
 int series_read(struct object_store *store, const char *key, struct series **out, struct errmsg *why);
 // ERR_NOTFOUND: a file of the manifest is missing from a listing, or has another size.
 int series_find_files(const struct series *s, const json_t *sizes, struct errmsg *why);
-int series_check_files(struct object_store *store, const struct series *s,
-                       struct errmsg *why); // lists them first
 
 #endif

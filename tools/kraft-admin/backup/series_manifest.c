@@ -216,13 +216,10 @@ int series_decode(struct file_list_reader *lists, const char *topic, int number,
     *out = NULL;
     if (err != 0)
         series_free(s);
-    if (failure != 0 && !location_is_damage(failure) && failure != LOCATION_ARCHIVED)
+    if (failure != 0 && !location_is_damage(failure))
         return err_set(why, failure, "%s", flaw.text);
-    if (err != 0) {
-        s = series_new(topic, number);
-        s->damage = mem_strdup(flaw.text);
-        s->damage_err = err;
-    }
+    if (err != 0)
+        s = series_new_damaged(topic, number, err, flaw.text);
     s->is_stored = true;
     *out = s;
     return 0;

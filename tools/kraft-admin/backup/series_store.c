@@ -105,12 +105,3 @@ int series_find_files(const struct series *s, const json_t *sizes, struct errmsg
     return err_set(why, ERR_NOTFOUND, "%zu of the %zu files of series %d %s missing or cut short", missing,
                    listed, s->number, missing == 1 ? "is" : "are");
 }
-
-int series_check_files(struct object_store *store, const struct series *s, struct errmsg *why)
-{
-    json_t *sizes = json_object();
-    int err = location_list(store, series_folder(s->topic).text, STORE_ALL, sizes, why);
-    err = err != 0 ? err : series_find_files(s, sizes, why);
-    json_decref(sizes);
-    return err;
-}
