@@ -344,8 +344,8 @@ def test_an_archived_list_of_files_is_no_damage(backup, s3, site):
 def test_an_archived_manifest_keeps_its_files_until_it_expires(backup, s3, site, part):
     topic = f'expired-{len(part)}'
     back_up_with_a_list(backup, site, topic)
-    old = set(s3.keys())
-    archive(s3, keys(s3, part), 'GLACIER')
+    old, archived = set(s3.keys()), set(keys(s3, part))
+    archive(s3, archived, 'GLACIER')
     let_pass(s3, 48)
     backup.run('expire', '--keep-last', '1', status=1)
     assert set(s3.keys()) == old and 'thaw it' in backup.said
@@ -353,6 +353,10 @@ def test_an_archived_manifest_keeps_its_files_until_it_expires(backup, s3, site,
     assert [row['state'] for row in backup.run('list')] == ['archived' if part == '_snapshots/' else 'selected topics', 'selected topics']
     backup.run('expire', '--keep-last', '2', status=1)
     assert set(s3.keys()) >= old
+    if part == '_snapshots/':  # it may be the last one of a lost cluster
+        backup.run('expire', '--keep-last', '1', status=1)
+        assert set(s3.keys()) >= old
+        archived.clear()
     assert backup.run('expire', '--keep-last', '1')['snapshots'] == 1 and not set(s3.keys()) & old
     backup.run('verify')
 

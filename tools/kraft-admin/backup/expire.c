@@ -8,13 +8,7 @@
 
 // ---- snapshots
 
-// The snapshots that were seen so far, which are the newer ones.
-struct tally {
-    json_t *kinds;      // their count, by a name for each kind
-    json_t *selections; // as keys, the name of the complete ones for each selection that was seen
-    int64_t archived;   // whose kind cannot be read
-};
-
+// `kinds` counts the snapshots that were seen so far, by a name for each kind.
 static void count_kind(json_t *kinds, const char *name)
 {
     json_object_set_new_nocheck(kinds, name,
@@ -45,9 +39,8 @@ static int check_snapshot(const struct expiry *e, struct snapshot *snapshot)
 // Runs with other topics on their command lines are counted apart, and a failed one pushes out no complete
 // one. Every cluster keeps its newest complete snapshot that can be read, and the newest such that is not
 // limited. A newer one with an archived part stays too, since that can come back.
-static int judge(const struct expiry *e, struct snapshot *s, const struct tally *seen, bool *is_kept)
+static int judge(const struct expiry *e, struct snapshot *s, json_t *kinds, bool *is_kept)
 {
-    json_t *kinds = seen->kinds;
     struct arena *arena = &e->a->arena;
     const json_t *selection = json_object_get(s->head, "selection");
     struct strbuf name = {0};
@@ -63,8 +56,6 @@ static int judge(const struct expiry *e, struct snapshot *s, const struct tally 
     *is_kept = (is_newest && !location_is_damage(err)) || s->name.taken >= e->keep_from ||
                json_integer_value(json_object_get(kinds, is_good ? complete : any)) < e->keep_last;
     count_kind(kinds, any);
-    if (s->head)
-        json_object_set_new_nocheck(seen->selections, complete, json_true());
     if (is_good) {
         count_kind(kinds, complete);
         count_kind(kinds, of_cluster);
@@ -72,21 +63,6 @@ static int judge(const struct expiry *e, struct snapshot *s, const struct tally 
     }
     strbuf_fini(&name);
     return location_is_damage(err) || err == LOCATION_ARCHIVED ? 0 : err;
-}
-
-// An archived snapshot may be the last complete one of any selection. So it stays unless it would go
-// whichever of the newer ones' selections it has, and each of those has a complete snapshot that can be read.
-// It pushes out only other archived ones.
-static bool keeps_archived(const struct expiry *e, const struct snapshot_name *name, struct tally *seen)
-{
-    bool is_kept = name->taken >= e->keep_from || json_object_size(seen->selections) == 0;
-    for (void *it = json_object_iter(seen->selections); it;
-         it = json_object_iter_next(seen->selections, it)) {
-        json_int_t complete = json_integer_value(json_object_get(seen->kinds, json_object_iter_key(it)));
-        is_kept |= complete == 0 || complete + seen->archived < e->keep_last;
-    }
-    seen->archived++;
-    return is_kept;
 }
 
 static void note_topics(const struct expiry *e, const struct snapshot *s)
@@ -98,24 +74,23 @@ static void note_topics(const struct expiry *e, const struct snapshot *s)
 
 static int choose_snapshots(const struct expiry *e, bool *is_kept)
 {
-    struct tally seen = {.kinds = json_object(), .selections = json_object()};
+    json_t *kinds = json_object();
     int err = 0;
     for (size_t i = 0; err == 0 && i < e->snapshots.count; i++) {
         struct snapshot s;
         err = snapshot_open(&s, e->store, &e->snapshots.names[i], &e->a->err);
         snapshot_share_lists(&s, e->lists);
-        if (err == LOCATION_ARCHIVED)
-            is_kept[i] = keeps_archived(e, &s.name, &seen);
+        if (err == LOCATION_ARCHIVED) // it may be the last one of a selection, or of a lost cluster
+            is_kept[i] = true;
         if (err == LOCATION_ARCHIVED || err == ERR_NOTFOUND) // the latter by another expiry
             err = 0;
         else if (err == 0 || err == ERR_CORRUPT)
-            err = judge(e, &s, &seen, &is_kept[i]);
+            err = judge(e, &s, kinds, &is_kept[i]);
         if (is_kept[i])
             note_topics(e, &s);
         snapshot_close(&s);
     }
-    json_decref(seen.kinds);
-    json_decref(seen.selections);
+    json_decref(kinds);
     return err;
 }
 
