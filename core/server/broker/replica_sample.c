@@ -10,8 +10,12 @@
 #include "core/server/replica_manager/replica_manager.h"
 #include "storage/repair/log_verify.h"
 
-#define READS_MAX 16                   // to get past cold pages and transaction markers
-#define UNPACKED_BYTES_MAX (32U << 20) // of one batch, since every survey unpacks it again
+#define READS_MAX 16 // to get past cold pages, transaction markers and empty batches
+
+// What one request may walk, in unpacked bytes. A narrow batch is walked only within the smaller amount.
+#define WALK_BYTES_MAX (32U << 20)
+#define NARROW_WALK_BYTES_MAX (1U << 20)
+#define NARROW_MS 1000
 
 static void measure(struct partition *p, struct replica_sample *out)
 {
@@ -113,31 +117,62 @@ static int locate(struct partition *p, log_offset *offset, bool wait, log_offset
     return err;
 }
 
-// The time of the batch's first record from `offset` on. False: it has none.
-//
-// A group may stand in the middle of a batch whose timestamps are hours apart, and compaction may have
-// removed the first records. The header would then give the age of a record that nobody waits for, so the
-// records are walked. If they cannot be, the newest timestamp gives the least age that the record can have.
-static bool find_timestamp(const uint8_t *batch, log_offset offset, time_ms *timestamp)
+// Whether the batch has all its records, and the newest is hardly later than the first. The header then
+// misleads only if a later record is much older than the first, which is rare.
+static bool is_narrow(const uint8_t *batch)
 {
-    if (batch_is_control(batch))
-        return false;
-    if (offset <= batch_base_offset(batch) && !batch_is_rewritten(batch)) {
-        *timestamp = batch_is_append_time(batch) ? batch_max_timestamp(batch) : batch_base_timestamp(batch);
-        return true;
-    }
-    const struct record_limits limits = {UNPACKED_BYTES_MAX, UNPACKED_BYTES_MAX};
+    return !batch_is_rewritten(batch) &&
+           (uint64_t)batch_max_timestamp(batch) - (uint64_t)batch_base_timestamp(batch) <= NARROW_MS;
+}
+
+// Sets *timestamp to that of the first record from `offset` on. ERR_NOTFOUND: the batch has none.
+static int walk(struct backlog_walks *walks, const uint8_t *batch, log_offset offset, time_ms *timestamp)
+{
+    uint64_t allowed = is_narrow(batch) ? NARROW_WALK_BYTES_MAX : WALK_BYTES_MAX;
+    if (walks->bytes >= allowed)
+        return ERR_TOO_LARGE;
+    if (!walks->codecs)
+        walks->codecs = codec_cache_create();
+    const struct record_limits limits = {allowed - walks->bytes, WALK_BYTES_MAX};
     struct record_iter it;
     struct record r;
     struct errmsg ignored;
     int err;
-    record_iter_init(&it, batch, NULL, &limits);
+    record_iter_init(&it, batch, walks->codecs, &limits);
     do
         err = record_iter_next(&it, &r, &ignored);
     while (err == 0 && r.offset < offset);
+    uint64_t unpacked = limits.unpacked_bytes_max - (err == ERR_TOO_LARGE ? 0 : it.source.unpacked_left);
+    walks->bytes += unpacked > batch_size(batch) ? unpacked : batch_size(batch);
     record_iter_fini(&it);
-    *timestamp = err == 0 ? r.timestamp : batch_max_timestamp(batch);
-    return err != ERR_NOTFOUND;
+    if (err == 0)
+        *timestamp = r.timestamp;
+    return err;
+}
+
+// The time of the batch's first record from `offset` on. False: it has none, and the time is its newest.
+//
+// A group may stand in the middle of a batch whose timestamps are hours apart, and compaction may have
+// removed the first records. The header would then give the age of a record that nobody waits for, so the
+// records are walked. But a survey asks for thousands of positions every few seconds, and would time out
+// just when groups are behind. So a request walks only so much. After that, and for records that cannot be
+// walked, the newest timestamp gives the least age that the record can have.
+static bool find_timestamp(struct backlog_walks *walks, const uint8_t *batch, log_offset offset,
+                           time_ms *timestamp)
+{
+    *timestamp = batch_max_timestamp(batch);
+    if (batch_count(batch) == 0)
+        return false;
+    if (batch_is_rewritten(batch) || (offset > batch_base_offset(batch) && !batch_is_append_time(batch)))
+        return walk(walks, batch, offset, timestamp) != ERR_NOTFOUND;
+    if (!batch_is_append_time(batch))
+        *timestamp = batch_base_timestamp(batch);
+    return true;
+}
+
+void backlog_walks_fini(struct backlog_walks *walks)
+{
+    codec_cache_destroy(walks->codecs);
 }
 
 static int64_t age_of(time_ms written, time_ms now)
@@ -147,8 +182,8 @@ static int64_t age_of(time_ms written, time_ms now)
     return written < now ? now - written : 0;
 }
 
-log_offset replica_sample_backlog(struct broker *b, struct partition *p, log_offset *offset, int64_t *age_ms,
-                                  bool *no_records)
+log_offset replica_sample_backlog(struct broker *b, struct partition *p, struct backlog_walks *walks,
+                                  log_offset *offset, int64_t *age_ms, bool *no_records)
 {
     log_offset end = -1;
     *age_ms = -1;
@@ -174,10 +209,12 @@ log_offset replica_sample_backlog(struct broker *b, struct partition *p, log_off
         } else if (err == 0) {
             uint8_t *batch = mem_alloc(range.len);
             if (plog_verify_run(verify, batch) == 0) {
+                // The age of a batch that compaction has emptied stands if the reads run out behind it.
                 time_ms written = -1;
-                again = !find_timestamp(batch, from, &written);
+                again = batch_is_control(batch) || !find_timestamp(walks, batch, from, &written);
                 *offset = again ? batch_next_offset(batch) : *offset;
-                *age_ms = again ? -1 : age_of(written, node_wall(b->node));
+                if (!again || written >= 0)
+                    *age_ms = age_of(written, node_wall(b->node));
             }
             mem_free(batch);
         }

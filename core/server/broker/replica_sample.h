@@ -39,11 +39,19 @@ struct broker_sample replica_sample_all(struct broker *b, const struct image *im
 struct replica_sample replica_sample_one(struct broker *b, struct partition *p); // without its index
 int64_t replica_sample_dir_bytes(struct broker_sample sample, const struct log_dir *dir);
 
+// What one request has spent on looking into batches. Start with zeros.
+struct backlog_walks {
+    uint64_t bytes; // unpacked
+    struct codec_cache *codecs;
+};
+
+void backlog_walks_fini(struct backlog_walks *walks);
+
 // Returns the leader's high watermark, and sets *age_ms to the age of the first record from `offset` on,
 // or to 0 if there is none. Either is -1 if unknown. May read the disk.
 // A record with a timestamp of the future has the age 0 too, so *no_records tells that there is none.
 // Moves *offset past transaction markers, and past batches in which compaction has left no such record.
-log_offset replica_sample_backlog(struct broker *b, struct partition *p, log_offset *offset, int64_t *age_ms,
-                                  bool *no_records);
+log_offset replica_sample_backlog(struct broker *b, struct partition *p, struct backlog_walks *walks,
+                                  log_offset *offset, int64_t *age_ms, bool *no_records);
 
 #endif

@@ -162,6 +162,7 @@ static int64_t *list_latency(struct collection *c, int kind, enum request_stage 
 
 static void list_backlogs(struct collection *c)
 {
+    struct backlog_walks walks = {0};
     c->out.backlogs = arena_zalloc(&c->arena, (size_t)c->in.positions_count * sizeof *c->out.backlogs);
     for (int32_t i = 0; i < c->in.positions_count; i++) {
         const struct kp_describe_broker_stats_request_position *at = &c->in.positions[i];
@@ -169,11 +170,13 @@ static void list_backlogs(struct collection *c)
         struct partition *p = replica_manager_find(c->broker->replicas, &at->topic_id, at->partition_index);
         log_offset first = at->offset;
         to->age_ms = -1;
-        to->end_offset = p ? replica_sample_backlog(c->broker, p, &first, &to->age_ms, &to->no_records) : -1;
+        to->end_offset =
+            p ? replica_sample_backlog(c->broker, p, &walks, &first, &to->age_ms, &to->no_records) : -1;
         to->written_per_hour = to->end_offset >= 0 ? partition_usage_offsets_per_hour(p) : -1;
         to->waited_ms = to->end_offset >= 0 ? partition_usage_waited_ms(p, first) : -1;
         partition_unref(p);
     }
+    backlog_walks_fini(&walks);
 }
 
 static void add_stuck_record(struct collection *c, const struct share_partition_figures *f)

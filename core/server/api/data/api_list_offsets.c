@@ -94,13 +94,14 @@ static void answer_end(const struct list_op *op, struct partition *p, int64_t ti
 
 // A search also finds nothing among records without timestamps. Returns the end if there are no records, else
 // -1.
-static log_offset end_if_nothing_is_left(const struct list_op *op, const struct search *s)
+static log_offset end_if_nothing_is_left(const struct list_op *op, const struct search *s,
+                                         struct backlog_walks *walks)
 {
     int64_t age_ms = -1;
     bool no_records = false;
     log_offset from = s->from;
     log_offset end =
-        replica_sample_backlog(request_broker(op->rq), s->partition, &from, &age_ms, &no_records);
+        replica_sample_backlog(request_broker(op->rq), s->partition, walks, &from, &age_ms, &no_records);
     return no_records ? end : -1;
 }
 
@@ -108,6 +109,7 @@ static log_offset end_if_nothing_is_left(const struct list_op *op, const struct 
 static void search_all(struct node_job *j)
 {
     struct list_op *op = LIST_ENTRY(j, struct list_op, job);
+    struct backlog_walks walks = {0};
     int32_t waiting = 0;
     for (int32_t i = 0; i < op->searches_count; i++) {
         struct search *s = &op->searches[i];
@@ -119,7 +121,7 @@ static void search_all(struct node_job *j)
             s->state.error == KE_OFFSET_NOT_AVAILABLE ? not_available(op) : s->state.error;
         s->answer->offset = s->state.found.offset;
         if (s->state.error == KE_NONE && s->state.found.offset < 0 && s->from >= 0 && s->state.timestamp == 0)
-            s->answer->offset = end_if_nothing_is_left(op, s);
+            s->answer->offset = end_if_nothing_is_left(op, s, &walks);
         s->answer->timestamp = s->state.found.timestamp;
         s->answer->leader_epoch = s->state.found.epoch;
         if (s->tells_wait && s->state.error == KE_NONE) {
@@ -129,6 +131,7 @@ static void search_all(struct node_job *j)
         }
         partition_unref(s->partition);
     }
+    backlog_walks_fini(&walks);
     op->searches_count = waiting;
 }
 
