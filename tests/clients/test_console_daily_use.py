@@ -82,10 +82,11 @@ def holding(page, text):
     page.evaluate(RELEASE)
 
 
-def spread_batch(ages_in_hours, compressed):
+def spread_batch(ages_in_hours, compressed, value=b"v"):
     now = int(time.time() * 1000)
     times = [now - hours * HOUR_MS for hours in ages_in_hours]
-    bodies = [b"\0" + wire.varint(at - times[0]) + wire.varint(i) + wire.varint(-1) + wire.varint(1) + b"v\0" for i, at in enumerate(times)]
+    tail = wire.varint(-1) + wire.varint(len(value)) + value + b"\0"
+    bodies = [b"\0" + wire.varint(at - times[0]) + wire.varint(i) + tail for i, at in enumerate(times)]
     records = b"".join(wire.varint(len(body)) + body for body in bodies)
     batch = bytearray(wire.batch(bodies, gzip.compress(records) if compressed else records, attributes=int(compressed), time=times[0]))
     struct.pack_into(">q", batch, 35, max(times))
@@ -108,6 +109,42 @@ def test_the_time_lag_is_that_of_the_next_record_in_a_batch(node, page, topic):
         wait_for_lag(hours)
     admin(node, f"topics trim {topic} --partition 0 --before 3 --yes")
     wait_for_lag(14)
+    brokers.produce(topic, spread_batch([3, 8], topic == "gzip"))  # its header shows one time only
+    monitoring.commit([node], topic, topic, 6)
+    wait_for_lag(8)
+
+
+def lag_hours(node, group):
+    return sorted(row["lag_ms"] // HOUR_MS for row in monitoring.rows(node, "offsets", group=group) if row["lag_ms"] is not None)
+
+
+@pytest.mark.parametrize(("ages", "walked"), [([20] * 20 + [11], 3), ([11] + [20] * 20, 0)])
+def test_a_survey_unpacks_only_so_much_and_then_trusts_the_headers(cluster, ages, walked):
+    node = monitoring.single(cluster)
+    brokers = replicated.Brokers([node])
+    brokers.create_topic("big", [[1]] * 6)
+    batch = spread_batch(ages, True, bytes(500000))
+    for partition in range(6):
+        brokers.produce("big", batch, partition)
+    monitoring.commit([node], "big", "big", 19, partitions=6)
+    until("the lag", lambda: len(lag_hours(node, "big")) == 6)
+    assert lag_hours(node, "big") == [11] * (6 - walked) + [20] * walked
+
+
+def test_many_batches_that_compaction_has_emptied_leave_a_time_lag(cluster):
+    node = monitoring.single(cluster, {"log.cleaner.backoff.ms": 100, "log.initial.task.delay.ms": 0})
+    brokers = replicated.Brokers([node])
+    brokers.create_topic("emptied", [[1]])
+    now = int(time.time() * 1000)
+    keyed = wire.record(0, b"v", b"key")
+    for producer in range(30):  # the last batch of each producer stays, without its records
+        brokers.produce("emptied", wire.batch(records=keyed, producer=(1000 + producer, 0, 0), time=now - 5 * HOUR_MS))
+    brokers.produce("emptied", wire.batch(records=keyed, time=now))
+    admin(node, "topics alter emptied -c cleanup.policy=compact -c max.compaction.lag.ms=1000 --yes")
+    until("the compaction", lambda: len(admin(node, "consume emptied --from-beginning --exit-eof").stdout.split()) <= 2)
+    monitoring.commit([node], "emptied", "emptied", 0)
+    until("the lag", lambda: [row["lag"] for row in monitoring.rows(node, "offsets", group="emptied")] == [31])
+    assert lag_hours(node, "emptied") == [5]
 
 
 def test_a_dead_node_leaves_a_verdict_on_writes_and_the_way_to_another_console(cluster, background):
@@ -180,6 +217,13 @@ def test_a_long_name_hides_no_column(node, page):
         assert page.evaluate('(e => e.scrollHeight <= e.clientHeight && e.scrollWidth <= e.clientWidth)(document.querySelector("td .long"))')
 
 
+def confirm_after_preview(page, is_done):
+    until("the preview", lambda: page.texts("dialog [role=status]") and has_focus(page, "dialog .danger"))
+    assert not is_done()
+    page.type(ENTER)
+    until("the action", is_done)
+
+
 def test_enter_waits_for_the_dry_run(node, page):
     page.visit("topics")
     for topic, keys in ("dropped", ENTER + ESCAPE), ("early", ENTER):
@@ -202,7 +246,34 @@ def test_enter_waits_for_the_dry_run(node, page):
     with holding(page, "dry_run"):
         page.open("Delete")
         page.type(f"early{ENTER}")
-    until("the deletion", lambda: not monitoring.rows(node, "topics", topic="early"))
+    confirm_after_preview(page, lambda: not monitoring.rows(node, "topics", topic="early"))
+
+
+def test_an_early_enter_resets_no_offsets(node, page):
+    fill_topic(node, "hasty")
+    monitoring.commit([node], "hasty", "hasty", 1)
+    show(page, "group=hasty", "#table-offsets td")
+    page.open("Reset offsets")
+    page.enter("[name=to]", "offset")
+    focus(page, "dialog [name=amount]")
+    with holding(page, '"at":2'):
+        page.enter("[name=amount]", "2")
+        page.type(ENTER)
+    confirm_after_preview(page, lambda: monitoring.rows(node, "offsets", group="hasty")[0]["committed"] == 2)
+
+
+def test_an_early_enter_denies_nothing(cluster, background):
+    settings = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS"}
+    node = monitoring.single(cluster, {**viewing.ACTIONS_ON, **settings})
+    with Console(background, node) as page:
+        page.visit("acls")
+        page.open("Add an ACL")
+        page.type("bob")
+        page.enter("[name=permission]", "DENY")
+        with holding(page, "dry_run"):
+            page.enter("[name=resource]", "orders")
+            page.type(ENTER)
+        confirm_after_preview(page, lambda: "User:bob" in admin(node, "acls list").stdout)
 
 
 def test_a_double_click_opens_one_dialog(page):
@@ -289,6 +360,23 @@ def test_dialogs_name_the_controls_of_the_console(node, page):
     page.open("Accept", "#table-history tbody")
     until("the dry run", page.can_submit)
     assert "Undo brings it back. Accept erases" in advice()
+
+
+def test_a_name_that_reads_like_advice_stays_as_it_is(node, page):
+    group = "again with --as NAME"
+    fill_topic(node, "worded")
+    monitoring.commit([node], group, "worded", 1)
+    show(page, "group=again+with+--as+NAME", "#table-offsets td")
+    page.open("Delete")
+    until("the preview", page.can_submit)
+    assert "another name" not in "".join(page.texts("dialog p"))
+    page.submit("Delete the group")
+    show(page, "history&search=again", "#table-history .action")
+    assert group in page.texts('#table-history [data-label="What"]')[0]
+    page.open("Undo", "#table-history tbody")
+    until("the preview", page.can_submit)
+    assert group in page.texts("dialog p")[0]
+    assert "another name" not in "".join(page.texts("dialog p"))
 
 
 def test_a_reload_keeps_both_tables_of_the_history_and_an_undo_is_no_creation(node, page):

@@ -28,7 +28,7 @@ const option = (name, value) => value !== undefined && [`--${name}`, value];
 
 // The node says in a dry run what an action destroys.
 const showImpact = ({destroys}) => destroys.flatMap(({text, undo, space, denied = []}) =>
-  [notice('warning', visible(forConsole([text, undo, space].filter(Boolean).join(' ')))), ...showDenied(denied)]);
+  [notice('warning', visible([text, ...[undo, space].filter(Boolean).map(forConsole)].join(' '))), ...showDenied(denied)]);
 
 const DENIED_SHOWN = 10;
 

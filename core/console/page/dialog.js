@@ -12,14 +12,15 @@ const adminCommand = (...words) => ['kraft-admin', ...words.flat(2).filter(word 
 
 // The cluster words its advice for kraft-admin. Where the console has a control for the same step, that is named instead.
 // Records that were set aside come back only by the command, so their advice stays.
+// Pass only advice: a text that tells what has happened holds users' names, which may have the same words.
 const CONSOLE_WORDS = [
   [/see 'kraft-admin history', then 'kraft-admin undo ID'/g, 'press Undo on the History page'],
   [/until 'kraft-admin accept ID'/g, 'until you press Accept on the History page'],
   [/'kraft-admin undo \d+' brings/g, 'Undo brings'],
   [/'kraft-admin undo \d+' waits until it is back/g, 'It is on its way back'],
   [/'kraft-admin accept [^' ]+'/g, 'Accept'],
-  [/again with --as NAME/g, 'again under another name'],
-  [/ with --as( NAME)?/g, ' in the field above'],
+  [/so undo it again with --as NAME/g, 'so undo it again under another name'],
+  [/([Cc]hoose (?:a free|another)(?: one| name)?) with --as(?: NAME)?/g, '$1 in the field above'],
   [/with 'kraft-admin acls add'/g, 'on the ACLs page'],
   [/with 'kraft-admin groups reset-offsets'/g, 'with Reset offsets on the page of each group'],
   [/'kraft-admin txn list' shows/g, 'the Transactions page shows'],
@@ -202,14 +203,14 @@ class ActionDialog {
     if (planned.warning) this.outlook.append(notice('warning', planned.warning));
     this.enter(error ? 'refused' : 'ready');
     if (error) return this.fail(error);
-    const harms = Boolean(result.destroys?.length || result.warnings?.length);
+    const harms = Boolean(this.danger || planned.warning || result.destroys?.length || result.warnings?.length);
     if (harms) this.submit.classList.add('danger');
     if (wasQueued) this.resume(harms);
   }
 
-  // An Enter from before the dry run is no consent to a loss that only the dry run has shown, unless the viewer has typed the name for it.
+  // An Enter from before the dry run is no consent to a harm that the viewer can read of only now.
   resume(harms) {
-    if (!harms || this.confirm !== undefined) return this.proceed();
+    if (!harms) return this.proceed();
     this.outlook.append(el('p', {class: 'effect', role: 'status'}, 'Read this first, and press Enter again to go on.'));
     this.submit.focus();
   }

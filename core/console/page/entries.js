@@ -2,7 +2,7 @@
 // The history: the cells of its table, and the dialogs that undo and accept an entry.
 
 const isStored = entry => ['topic_deleted', 'records_removed', 'offsets_changed'].includes(entry.type); // the cluster undoes it by itself
-const entryText = entry => el('p', {}, quotedName(entry.id), `: ${visible(forConsole(entry.what))}`);
+const entryText = entry => el('p', {}, quotedName(entry.id), `: ${visible(entry.what)}`);
 
 function undoState(name, entry) {
   if (name === 'kept') return span('state good', entry.until_ms === null ? 'until accepted' : `for ${duration(Math.max(0, entry.until_ms - overview.time))}`);
@@ -15,10 +15,11 @@ async function undoEntry(entry) {
       el('div', {class: 'equivalent'}, command(adminCommand('undo', entry.id))), el('div', {class: 'buttons'}, button('Close', () => dialog.close()))));
     return dialog;
   }
-  const name = entry.type === 'offsets_changed' ? [] : [labelled('Name of the topic that comes back', textInput('as', {maxlength: 249, placeholder: 'Default'}))];
+  const isOfGroup = entry.type === 'offsets_changed'; // its outcome has the group's name, and no advice
+  const name = isOfGroup ? [] : [labelled('Name of the topic that comes back', textInput('as', {maxlength: 249, placeholder: 'Default'}))];
   return new ActionDialog({
     title: 'Undo', verb: 'Undo', body: [entryText(entry), ...name],
-    preview: ({outcome}) => [el('p', {class: 'effect'}, `Afterwards: ${visible(forConsole(outcome))}`)],
+    preview: ({outcome}) => [el('p', {class: 'effect'}, `Afterwards: ${visible(isOfGroup ? outcome : forConsole(outcome))}`)],
     plan(fields) {
       const as = fields.as?.value.trim() || undefined;
       return {actions: [{action: 'undo', id: entry.id, as}], command: adminCommand('undo', entry.id, option('as', as))};

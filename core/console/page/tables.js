@@ -274,7 +274,7 @@ const TABLES = {
   history: {
     title: 'History', path: 'entries', beside: ['timeline'], empty: 'Nothing was deleted or lost.', searchable: true, command: () => 'history',
     partial: 'The files of brokers that do not answer are missing.', pauseMs: ENTRIES_PAUSE_MS,
-    columns: [['ID', 'id', text], ['Time', 'time_ms', moment], ['What', 'what', (what, {next}) => prose(forConsole(what), forConsole(next))], ['By', 'by', by => text(by || '–')],
+    columns: [['ID', 'id', text], ['Time', 'time_ms', moment], ['What', 'what', (what, {next}) => prose(what, forConsole(next))], ['By', 'by', by => text(by || '–')],
       ['Kept', 'bytes', bytes], ['Undo', 'state', undoState], ['', 'id', entryButtons]],
   },
   timeline: {
