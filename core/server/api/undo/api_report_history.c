@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // ReportHistory (Kraft only): a broker's part of the history.
+//
+// Each group shard reports on each topic that comes back, and a broker sends it all over one connection. So
+// that these reports share syncs, the API is pipelined. The controller still decides them in their order.
 #include "core/server/api/controller_api.h"
 
 #include "core/controller/undo/controller_history.h"

@@ -19,38 +19,50 @@ void kept_reports_free(struct strbuf *reports)
 // What has failed, the next review finds again.
 static void send_cb(void *data, int16_t error)
 {
-    struct replica_kept *k = data;
-    k->sending = false;
+    struct kept_sending *s = data;
+    struct replica_kept *k = s->k;
+    mem_free(s->value);
+    *s = (struct kept_sending){0};
     if (error == KE_NONE)
         kept_reports_send(k);
+}
+
+// False: none is due.
+static bool send_next(struct replica_kept *k, struct kept_sending *s)
+{
+    const struct broker_env *env = k->manager->env;
+    mutex_lock(&k->lock);
+    struct kept_report next = {0};
+    bool is_due = k->due.len > 0;
+    if (is_due) {
+        k->due.len -= sizeof next;
+        memcpy(&next, k->due.data + k->due.len, sizeof next);
+    }
+    mutex_unlock(&k->lock);
+    if (!is_due)
+        return false;
+    *s = (struct kept_sending){.k = k,
+                               .value = next.value,
+                               .detail = {.key = next.key, .value = slice_str(next.value)},
+                               .report = {.id = next.id,
+                                          .type = slice_str(event_type_name(next.type)),
+                                          .topic_id = next.topic_id,
+                                          .subject = SLICE_LIT(""),
+                                          .principal = SLICE_LIT(""),
+                                          .details = &s->detail,
+                                          .details_count = 1}};
+    env->ops->report_history(env->broker, env->scheduler->loop, &s->report, s, send_cb);
+    return true;
 }
 
 void kept_reports_send(struct replica_kept *k)
 {
     const struct broker_env *env = k->manager->env;
-    if (k->sending || env->ops == NULL || env->ops->report_history == NULL)
+    if (env->ops == NULL || env->ops->report_history == NULL)
         return;
-    mutex_lock(&k->lock);
-    struct kept_report next = {0};
-    k->sending = k->due.len > 0;
-    if (k->sending) {
-        k->due.len -= sizeof next;
-        memcpy(&next, k->due.data + k->due.len, sizeof next);
-    }
-    mutex_unlock(&k->lock);
-    if (!k->sending)
-        return;
-    mem_free(k->sent_value);
-    k->sent_value = next.value;
-    k->detail = (struct kp_report_history_request_detail){.key = next.key, .value = slice_str(next.value)};
-    k->report = (struct kp_report_history_request){.id = next.id,
-                                                   .type = slice_str(event_type_name(next.type)),
-                                                   .topic_id = next.topic_id,
-                                                   .subject = SLICE_LIT(""),
-                                                   .principal = SLICE_LIT(""),
-                                                   .details = &k->detail,
-                                                   .details_count = 1};
-    env->ops->report_history(env->broker, env->scheduler->loop, &k->report, k, send_cb);
+    for (struct kept_sending *s = k->sendings; s < k->sendings + KEPT_SENDINGS_MAX; s++)
+        if (s->k == NULL && !send_next(k, s))
+            return;
 }
 
 static bool add(struct review *r, const struct event *e, struct slice key, const char *value)

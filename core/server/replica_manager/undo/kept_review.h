@@ -20,6 +20,15 @@ struct kept_report {
     char *value;
 };
 
+#define KEPT_SENDINGS_MAX 64 // reports in flight, which share the controller's syncs
+
+struct kept_sending {
+    struct replica_kept *k; // NULL: the place is free
+    char *value;            // that `detail` points to
+    struct kp_report_history_request report;
+    struct kp_report_history_request_detail detail;
+};
+
 struct kept_dir {
     struct kept_logs logs;
     uint64_t bytes;     // of those
@@ -56,11 +65,7 @@ struct replica_kept {
     bool told_worth;                       // the last review
     mono_us first_unsynced, last_unsynced; // changes of logs; 0 none
 
-    // These belong to the scheduler's loop.
-    bool sending;
-    char *sent_value; // that `detail` points to
-    struct kp_report_history_request report;
-    struct kp_report_history_request_detail detail;
+    struct kept_sending sendings[KEPT_SENDINGS_MAX]; // these belong to the scheduler's loop
 };
 
 struct review {

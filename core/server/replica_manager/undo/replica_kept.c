@@ -41,7 +41,8 @@ void replica_kept_destroy(struct replica_kept *k)
     image_unref(k->applied);
     kept_reports_free(&k->due);
     strbuf_fini(&k->sizes);
-    mem_free(k->sent_value);
+    for (unsigned i = 0; i < KEPT_SENDINGS_MAX; i++)
+        mem_free(k->sendings[i].value);
     mem_free(k->dirs);
     hmap_fini(&k->changed_events);
     hmap_fini(&k->open_events);
