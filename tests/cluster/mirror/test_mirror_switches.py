@@ -90,6 +90,22 @@ def test_reverse_changes_nothing_unless_it_reaches_the_source_and_the_mirror_run
     assert east.try_to_write('careful') == wire.NONE
 
 
+def test_a_repeated_reverse_confirms_the_switch_and_does_not_switch_back(east, west):
+    east.create_topic('repeated', [[1]])
+    west.mirror('repeated', east)
+    wait_equal(east, west, 'repeated')
+    done = east.admin('mirror', 'reverse', 'repeated', '--source-server', west.bootstrap, check=False)
+    assert done.returncode == 1 and 'no finished switch' in done.stderr
+    west.admin('mirror', 'reverse', 'repeated')
+    done = west.admin('mirror', 'reverse', 'repeated', check=False)
+    assert done.returncode == 1 and 'To confirm such a switch' in done.stderr
+    again = 'mirror', 'reverse', 'repeated', '--source-server', east.bootstrap
+    assert 'was reversed before' in west.admin(*again).stdout
+    assert (east.try_to_write('repeated'), west.try_to_write('repeated')) == (wire.POLICY_VIOLATION, wire.NONE)
+    east.promote('repeated', '--force')
+    assert west.admin(*again, check=False).returncode == 1
+
+
 def in_background(site, *args):
     return subprocess.Popen([kraft.tool('kraft-admin'), '-b', site.bootstrap, *args], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
                             stderr=subprocess.DEVNULL)

@@ -348,6 +348,51 @@ static int finish(struct admin *source, struct reversal *r)
     return status == ADMIN_OK ? report(r, "reversed") : status;
 }
 
+// ---- after the whole command
+
+// Prints the outcome if the other cluster has given its writes to this one, and copies all its topics.
+static int confirm_reversed(struct admin *source)
+{
+    static const struct view view = {
+        .line =
+            "mirror {mirror} was reversed before: this cluster takes the writes, and the old source follows"};
+    struct reversal *r = (struct reversal *)source->args.command;
+    mirrors_report all;
+    int status = admin_report(source, mirror_survey(source, r->name, &all));
+    if (status != ADMIN_OK)
+        return status;
+    const mirror_report *m = mirror_report_find(&all, slice_str(r->name));
+    if (!m || !slice_equal(m->source_cluster_id, r->cluster_id) || !slice_equal_str(m->switch_kind, "give") ||
+        !slice_equal_str(m->switch_phase, "done"))
+        return admin_refused(
+            r->here, "this cluster has no mirror %s, and the other one shows no finished switch", r->name);
+    const char *failing = mirror_first_failing(source, m, mirror_partition_is_copying);
+    if (failing)
+        return admin_refused(r->here, "mirror %s was reversed before, but the old source does not follow: %s",
+                             r->name, failing);
+    return admin_print(
+        r->here,
+        json_pack("{s:o, s:s}", "mirror", admin_text(slice_str(r->name)), "outcome", "reversed before"),
+        &view);
+}
+
+// A finished reversal has removed the mirror here, with the source's address. Only the old source can then
+// tell that from a wrong name or a wrong cluster.
+static int answer_without_mirror(struct reversal *r)
+{
+    struct admin *a = r->here;
+    r->verb.run = confirm_reversed;
+    if (args_flag(&a->args, "source-server") || args_flag(&a->args, "source-profile"))
+        return mirror_run_at_source(a, &(mirror_report){0}, &r->verb);
+    return admin_refused(
+        a,
+        "this cluster has no mirror %s; nothing was changed. A mirror belongs to the cluster that holds the "
+        "copies. If an earlier run has finished the switch, that is the old source. To confirm such a "
+        "switch, "
+        "repeat this command here with --source-server or --source-profile",
+        r->name);
+}
+
 // ---- the command
 
 static int show_plan(struct reversal *r)
@@ -429,10 +474,14 @@ static int reverse(struct admin *a)
         !mirror_read_ms(a, "deadline", 1000, r.limit_ms > DEADLINE_MS_MIN ? r.limit_ms : DEADLINE_MS_MIN,
                         &r.deadline_ms))
         return ADMIN_USAGE;
-    int status = admin_report(a, mirror_survey_one(a, r.name, &r.mirror));
+    mirrors_report all;
+    int status = admin_report(a, mirror_survey(a, r.name, &all));
     if (status != ADMIN_OK ||
         (status = admin_report(a, admin_metadata(a, ADMIN_NEEDED, NULL, &metadata))) != ADMIN_OK)
         return status;
+    r.cluster_id = metadata.cluster_id;
+    if (!(r.mirror = mirror_report_find(&all, slice_str(r.name))))
+        return answer_without_mirror(&r);
     if (r.mirror->topics_count == 0)
         return admin_refused(a, "mirror %s has no topics yet; see 'kraft-admin mirror status %s'", r.name,
                              r.name);
@@ -440,7 +489,6 @@ static int reverse(struct admin *a)
         (status = mirror_select(a, r.mirror, &r.selection)) != ADMIN_OK)
         return status;
     r.mirror = mirror_narrow(a, r.mirror, &r.selection);
-    r.cluster_id = metadata.cluster_id;
     r.address = args_flag(&a->args, "address") ? args_value(&a->args, "address") : own_address(a, &metadata);
     status = mirror_run_at_source(a, r.mirror, &r.verb);
     if (status == ADMIN_UNREACHABLE)
