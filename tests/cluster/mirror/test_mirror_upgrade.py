@@ -99,6 +99,8 @@ def test_no_log_is_cut_while_a_site_runs_an_outdated_release(cluster, monkeypatc
         assert_refused('this cluster', 'reverse')
         assert_refused('this cluster', 'discard', '--force')
         upgrade(west)
+        for command in ('can-restart', '1'), ('rolling-restart', '--exec', 'true', '--dry-run'):
+            assert ['do not start beside' in site.admin('brokers', *command, check=False).stderr for site in (east, west)] == [True, False]
         assert_refused('the source', 'reverse')
         east.write('t', b'writable')
         upgrade(east)

@@ -76,7 +76,8 @@ static int hold(struct attempt *t)
 {
     for (size_t i = 0; i < t->brokers.count; i++) {
         if (kclient_version(t->a->client->brokers[i].conn, KP_API_HOLD_COMMITS, -1) < 0) {
-            backup_note(t->m->left_out, MAY_BE_TORN ", since not all brokers run Kraft");
+            backup_note(t->m->left_out,
+                        MAY_BE_TORN ", since a broker runs Apache Kafka or Kraft before 0.6.0");
             return 0;
         }
     }

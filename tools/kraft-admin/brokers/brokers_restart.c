@@ -17,6 +17,7 @@
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/gen/reach_report.h"
 #include "core/protocol/kraft_tags.h"
+#include "tools/kraft-admin/session/releases.h"
 
 #define PARTITIONS_PRINTED 8 // of each risk in text
 
@@ -385,6 +386,7 @@ int brokers_can_restart(struct admin *a)
     if (status != ADMIN_OK ||
         (status = admin_report(a, brokers_restart_verdict(a, ADMIN_NEEDED, nodes, &verdict))) != ADMIN_OK)
         return status;
+    releases_warn_of_outdated(a);
     if (rack) {
         json_object_del(verdict, "broker");
         json_object_set_new(verdict, "rack", admin_text(slice_str(rack)));

@@ -28,6 +28,7 @@
 #include "tools/kraft-admin/controllers/quorum.h"
 #include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/session/waiting.h"
+#include "tools/kraft-admin/session/releases.h"
 
 #define STEP_SECONDS_DEFAULT 1800
 #define STEP_SECONDS_MAX (7 * 86400)
@@ -515,6 +516,7 @@ static int rolling_restart(struct admin *a)
     int status = make_plan(a, &r, template);
     if (status != ADMIN_OK)
         return status;
+    releases_warn_of_outdated(a);
     status = dry_run ? ADMIN_OK : restart_all(a, &r);
     json_t *rows = json_array();
     for (int32_t i = 0; i < r.count; i++)

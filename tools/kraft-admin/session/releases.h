@@ -8,6 +8,7 @@
 
 struct releases {
     struct slice told; // the value of KP_TAG_RELEASES; null if no node tells
+    bool is_kraft;     // a node of Kraft has answered
 };
 
 // Prints nothing and cannot fail. Apache Kafka does not tell.
@@ -16,5 +17,7 @@ json_t *releases_json(struct releases releases, node_id id); // null if the node
 // For commands that cut a log, which a release before 0.7.0 would cut at the wrong offset or leave stuck.
 // `cluster` names it in the error. Returns ADMIN_OK, or an exit code after printing that.
 int releases_refuse_outdated(struct admin *a, const char *cluster);
+// For the commands of an upgrade, since today's programs do not start beside such a release.
+void releases_warn_of_outdated(struct admin *a);
 
 #endif
