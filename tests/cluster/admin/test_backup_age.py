@@ -17,7 +17,7 @@ import s3_mock
 import s3_signature
 import sasl
 import sites
-from backups import Backup, Clock, filled
+from backups import Backup, Clock, filled, in_bucket
 from monitoring import Metrics
 
 SCRAM = 'SCRAM-SHA-512'
@@ -63,6 +63,19 @@ def test_a_backup_says_that_a_dead_older_node_turns_the_watch_off(cluster, tmp_p
     backup = Backup(site, tmp_path / 'backup')
     backup.run('create')
     assert 'note: the cluster does not notice when backups stop' in backup.said
+
+
+def test_a_location_has_one_name_however_it_is_typed(cluster, tmp_path):
+    site = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+    filled(site, 'orders', b'v')
+    (tmp_path / 'link').symlink_to(tmp_path)
+    for typed in os.path.relpath(tmp_path / 'bk'), f'{tmp_path}/link/./bk/':
+        Backup(site, typed).run('create')
+        assert health(site)['backup']['location'] == str(tmp_path.resolve() / 'bk')
+    with s3_mock.S3Mock() as server:
+        location, *options = in_bucket(server, tmp_path)
+        Backup(site, location + '/', *options).run('create')
+    assert health(site)['backup']['location'] == location
 
 
 def test_the_rights_of_the_guide_suffice(cluster, tmp_path):

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tells the cluster that a backup has succeeded, so that it knows the age of its last one.
+#include <limits.h>
+#include <stdlib.h>
+
 #include "core/controller/backup/backup_log.h"
 #include "core/protocol/gen/report_backup_request.h"
 #include "core/protocol/gen/report_backup_response.h"
@@ -7,9 +10,13 @@
 
 #define REPORT_MS 30000 // an election may take some of it
 
+// The cluster tells locations apart by their names, so a directory has one name however it was typed.
 // A path may have any bytes, and the cluster takes plain text.
 static struct slice name_of(struct admin *a, const char *location)
 {
+    char path[PATH_MAX];
+    if (!backup_is_in_s3(a) && realpath(location, path))
+        location = path;
     char *name = arena_printf(&a->arena, "%.*s", BACKUP_LOCATION_BYTES_MAX, location);
     bool is_utf8 = slice_is_utf8(slice_str(name));
     for (char *c = name; *c; c++)
