@@ -113,6 +113,34 @@ def assert_held_until_resumed(site, topic):
     sites.until('retention', lambda: site.offset(topic, sites.EARLIEST) == 2)
 
 
+@pytest.mark.parametrize('options', [('--at', 'newest'), ()])
+def test_a_repeated_restore_names_the_options_that_a_finished_topic_does_not_get(aged, options):
+    command = 'restore', 'orders', '--as', 'old', *options, '-c', 'min.cleanable.dirty.ratio=0.50'
+    for result in 'restored', 'restored before':
+        assert results(aged.run(*command, '--replication-factor', '1')) == {'orders': result}
+    aged.run(*command, '-c', 'retention.ms=1000', '--replication-factor', '2', status=1)
+    assert aged.said.count('To change that') == 2 and 'topics alter old -r 2' in aged.said
+    assert 'keeps retention.ms=-1' in aged.said and "configs alter --topic old --set 'retention.ms=1000'" in aged.said
+    aged.run(*command, '-c', 'retention.ms=-1')
+
+
+def test_a_restore_of_a_newer_snapshot_names_the_one_that_continues(aged):
+    first, = aged.snapshots()
+    file, = aged.location.glob('orders/*/*/*.log')
+    intact = file.read_bytes()
+    file.write_bytes(bytes(len(intact)))
+    aged.run('restore', 'orders', '--as', 'of-no-snapshot', status=1)
+    file.write_bytes(intact)
+    aged.run('restore', 'orders', '--as', 'old', '--at', 'newest')
+    aged.create('orders')
+    aged.run('restore', 'orders', '--as', 'of-no-snapshot', '--at', 'newest', status=1)
+    assert 'unfinished restore' in aged.said and '--at' not in aged.said
+    for options in ('--at', 'newest'), ():
+        aged.run('restore', 'orders', '--as', 'old', *options, status=1)
+        assert f'repeat the command with --at {first}' in aged.said
+    aged.run('restore', 'orders', '--as', 'old', '--at', first)
+
+
 def test_a_restore_pauses_only_its_own_topic(aged):
     filled(aged.site, 'other', b'c', configs={'retention.ms': 1})
     copy = aged.restore('orders', '--at', 'newest', '-c', 'retention.ms=1000')

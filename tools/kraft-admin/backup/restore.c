@@ -173,12 +173,15 @@ int backup_restore(struct admin *a)
     admin_sort(names, NULL);
     if (status == ADMIN_OK)
         status = args_flag(&a->args, "at") ? restore_snapshot(&r, names) : restore_archive(&r, names);
-    status = status == ADMIN_OK && r.lacks_data ? ADMIN_REFUSED : status;
+    if (r.clash && status != ADMIN_UNREACHABLE)
+        restore_name_snapshot(&r);
+    status = status == ADMIN_OK && (r.lacks_data || r.ignores_options) ? ADMIN_REFUSED : status;
     if (json_array_size(r.rows) > 0)
         (void)admin_print(a, json_incref(r.rows), &view);
     store_close(r.store);
     json_decref(names);
     json_decref(r.rows);
     json_decref(r.given);
+    json_decref(r.clash);
     return status;
 }

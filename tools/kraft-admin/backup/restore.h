@@ -42,6 +42,8 @@ struct restore {
     json_t *groups;            // for positions_check
     struct restore_wave *wave; // the topics that wait for restore_flush; NULL if none
     bool lacks_data;           // the restore gives less than the cluster had, and has said so
+    bool ignores_options;      // for a topic that an earlier command has created, and has said so
+    json_t *clash; // [in the backup, in the cluster]: the first topic whose name is taken, or NULL
 };
 
 // ---- restore.c
@@ -56,6 +58,12 @@ bool restore_tier_is_uploading(
 
 // ---- restore_snapshot.c
 int restore_snapshot(struct restore *r, json_t *names); // without names, all of it
+void restore_name_snapshot(
+    struct restore *r); // the one that the topic of `clash` comes from, if there is one
+
+// ---- restore_controller.c
+// Whether the cluster's topic `name` comes from that series. Changes and prints nothing. 0 or an ERR_ code.
+int restore_controller_recognize(struct admin *a, const char *name, const struct series *s, bool *is_from);
 
 // ---- restore_topic.c, and send.c for its partitions
 

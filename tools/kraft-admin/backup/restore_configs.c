@@ -7,6 +7,7 @@
 #include "tools/kraft-admin/backup/restore_job.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/text/units.h"
+#include "core/config/normalize.h"
 
 static bool needs_store(const char *key)
 {
@@ -153,4 +154,57 @@ int restore_configs_check_retention(const struct restore_job *j, const json_t *c
         by_size = refuse_limit(j, "retention.bytes", bytes,
                                arena_printf(&j->a->arena, "a partition has %s", units_bytes(largest).text));
     return by_time != ADMIN_OK ? by_time : by_size;
+}
+
+// ---- options that come too late
+
+// The topic may have been in use since, with a retention that somebody has raised. An old command line that
+// is repeated would lower it again and delete records. So a restore changes no topic that has all its
+// records.
+static int name_ignored_configs(struct restore_job *j)
+{
+    struct admin *a = j->a;
+    json_t *given = j->r->given, *all = json_object();
+    int status = live_topic_configs(a, &j->run.topic, NULL, all);
+    for (void *it = json_object_iter(given); it && status == ADMIN_OK;
+         it = json_object_iter_next(given, it)) {
+        const char *name = json_object_iter_key(it), *wanted = field_text(given, name);
+        const struct config_key *key = config_find(CONFIG_KIND_TOPIC, slice_str(name));
+        if (key &&
+            slice_equal_str(config_normalize(key, slice_str(wanted), &a->arena), field_text(all, name)))
+            continue;
+        (void)admin_refused(a,
+                            "%s has its records already, and keeps %s=%s. To change that, run: kraft-admin "
+                            "configs alter --topic %s --set '%s=%s'",
+                            j->run.topic.name, name, field_text(all, name), j->run.topic.name, name, wanted);
+        j->r->ignores_options = true;
+    }
+    json_decref(all);
+    return status;
+}
+
+static int name_ignored_factor(const struct restore_job *j)
+{
+    struct live_topic t = {.name = j->run.topic.name};
+    int err = live_topic_find(j->a, &t);
+    if (err == 0 && t.replication_factor != j->r->replication_factor) {
+        (void)admin_refused(j->a,
+                            "%s exists already, and keeps the replication factor %d. To change that, run: "
+                            "kraft-admin topics alter %s -r %lld",
+                            t.name, t.replication_factor, t.name, (long long)j->r->replication_factor);
+        j->r->ignores_options = true;
+    }
+    live_topic_fini(&t);
+    return err == 0 ? ADMIN_OK : admin_failed(j->a, err);
+}
+
+void restore_configs_name_ignored(struct restore_job *j)
+{
+    if (j->status != ADMIN_OK || j->phase == BACKUP_RESTORE_NONE)
+        return;
+    arena_reset(&j->a->arena);
+    if (j->phase != BACKUP_RESTORE_FILLING && json_object_size(j->r->given) > 0)
+        j->status = name_ignored_configs(j);
+    if (j->status == ADMIN_OK && j->r->replication_factor > 0)
+        j->status = name_ignored_factor(j);
 }

@@ -84,6 +84,8 @@ static topic_result result_at(const struct kp_restore_backup_response *r, size_t
 static int refuse_topic(const struct restore_job *j, const topic_result *r)
 {
     const char *name = j->run.topic.name;
+    if (r->error_code == KE_TOPIC_ALREADY_EXISTS && !j->r->clash)
+        j->r->clash = json_pack("[s, s]", j->run.series->topic, name);
     if (r->error_code == KE_TOPIC_ALREADY_EXISTS)
         return admin_refused(j->a, SLICE_FMT " Restore it under another name with --as, or delete it first",
                              SLICE_ARG(r->error_message));
@@ -216,4 +218,17 @@ void restore_controller_finish(const struct restore_jobs *jobs)
     for (struct restore_jobs left = restore_jobs_where(jobs, is_unfinished); left.count > 0;
          left = restore_jobs_where(&left, is_unfinished))
         ask(&left, STEP_FINISH);
+}
+
+int restore_controller_recognize(struct admin *a, const char *name, const struct series *s, bool *is_from)
+{
+    const struct kp_restore_backup_request q = {.name = slice_str(name),
+                                                .series_id = s->id,
+                                                .partitions = s->partitions_count,
+                                                .replication_factor = -1,
+                                                .validate_only = true};
+    struct kp_restore_backup_response r;
+    int err = admin_call(a, KP_API_RESTORE_BACKUP, &q, &r);
+    *is_from = err == 0 && r.phase != BACKUP_RESTORE_NONE;
+    return err;
 }

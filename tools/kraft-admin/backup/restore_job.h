@@ -51,6 +51,8 @@ int16_t restore_configs_factor(const struct restore_job *j);
 bool restore_configs_have_retention(const struct restore_job *j);
 // An exit code if all these configs would delete restored records at once.
 int restore_configs_check_retention(const struct restore_job *j, const json_t *configs);
+// Of a topic that an earlier command has created: names the options that it differs from and will not get.
+void restore_configs_name_ignored(struct restore_job *j);
 
 // ---- restore_controller.c. Each sets the phases and the topics' ids.
 

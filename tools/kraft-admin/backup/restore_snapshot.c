@@ -218,6 +218,35 @@ static void advise_on_gaps(const struct plan *p)
                         snapshot_label(&p->snapshot.name).text);
 }
 
+// After the next backup, '--at newest' no longer means the snapshot of an interrupted restore. The cluster
+// does not tell which one that was, but it recognizes it.
+void restore_name_snapshot(struct restore *r)
+{
+    struct admin *a = r->a;
+    const char *topic = names_at(r->clash, 0), *name = names_at(r->clash, 1);
+    struct snapshot_list list = {0};
+    bool is_from = false;
+    int err = snapshot_list(r->store, &list, &a->err);
+    for (size_t i = 0; err == 0 && !is_from && i < list.count; i++) {
+        struct snapshot s;
+        struct series *series = NULL;
+        if (snapshot_open(&s, r->store, &list.names[i], &a->err) == 0 &&
+            snapshot_read_topic(&s, topic, &series, &a->err) == 0 && series && !series->damage) {
+            mix_id(series, &s.name);
+            err = restore_controller_recognize(a, name, series, &is_from);
+        }
+        if (is_from)
+            (void)admin_refused(
+                a,
+                "an earlier restore has created %s. To continue that restore instead, repeat the "
+                "command with --at %s",
+                name, snapshot_label(&s.name).text);
+        series_free(series);
+        snapshot_close(&s);
+    }
+    mem_free(list.names);
+}
+
 // ---- the steps
 
 // If gaps are accepted, the topics come back although the users cannot.

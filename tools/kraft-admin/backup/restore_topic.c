@@ -194,6 +194,10 @@ static void set_result(const struct restore_job *j, const char *result)
 static void run_wave(struct restore *r, const struct restore_jobs *jobs)
 {
     check(r, jobs);
+    // Once for each topic: a dry run ends with the check.
+    for (size_t i = 0;
+         (r->pass != RESTORE_SNAPSHOT_CHECK || args_flag(&r->a->args, "dry-run")) && i < jobs->count; i++)
+        restore_configs_name_ignored(jobs->at[i]);
     const struct restore_jobs finished = restore_jobs_where(jobs, is_finished),
                               to_do = restore_jobs_where(jobs, is_to_do);
     for (size_t i = 0; i < finished.count; i++)
