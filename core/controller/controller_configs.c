@@ -384,20 +384,38 @@ static struct refusal too_many(struct controller *c)
                               CONTROLLER_RECORDS_MAX);
 }
 
-// The key need not have been set: deleting it is also how an operator releases the topics of a restore.
-static bool resumes_cleanup(const wish *wishes, int32_t count, const struct entries *next)
+static bool is_true(struct slice value)
 {
-    bool is_named = false, is_paused = false;
+    bool flag = false;
+    return value.len > 0 && config_read_bool(value, &flag) && flag;
+}
+
+// The key need not have been set: deleting it is also how an operator releases the held topics. But a client
+// that knows of no holds has shown what they lose only if the whole cluster was paused.
+static struct refusal resume_cleanup(struct controller *c, const wish *wishes, int32_t count,
+                                     const struct entries *next, bool knows_holds,
+                                     struct record_list *records)
+{
+    bool is_named = false;
     for (int32_t i = 0; i < count; i++)
         is_named |= slice_equal_str(wishes[i].name, CLEANUP_PAUSED_KEY);
-    struct slice value = value_of(next, SLICE_LIT(CLEANUP_PAUSED_KEY));
-    return is_named && !(value.len > 0 && config_read_bool(value, &is_paused) && is_paused);
+    struct slice key = SLICE_LIT(CLEANUP_PAUSED_KEY);
+    if (!is_named || is_true(value_of(next, key)))
+        return NO_REFUSAL;
+    if (knows_holds || is_true(image_config_value(c->image, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), key)))
+        cleanup_hold_lift(records, c->image);
+    else if (cleanup_hold_any_awaits_resume(c->image))
+        return controller__refuse(
+            c, KE_POLICY_VIOLATION,
+            "Retention is paused in single topics, and this client cannot show what they "
+            "would lose. Run 'kraft-admin cleanup resume' of Kraft 0.8.0 or later.");
+    return NO_REFUSAL;
 }
 
 // `protection` is NULL for a change that protected topics must follow too.
 static struct refusal alter(struct controller *c, int8_t type, struct slice name, const wish *wishes,
-                            int32_t count, bool replace, struct protected_request *protection,
-                            struct record_list *records)
+                            int32_t count, bool replace, bool knows_holds,
+                            struct protected_request *protection, struct record_list *records)
 {
     struct refusal no = check_resource(c, type, name);
     if (no.code != KE_NONE)
@@ -428,11 +446,11 @@ static struct refusal alter(struct controller *c, int8_t type, struct slice name
     write_difference(records, type, name, now, &next);
     if (type == CONFIG_RESOURCE_BROKER && name.len == 0)
         controller__note_operators_min_isr(c, value_of(&next, SLICE_LIT(MIN_ISR)), records);
-    if (type == CONFIG_RESOURCE_BROKER && name.len == 0 && resumes_cleanup(wishes, count, &next))
-        cleanup_hold_lift(records, c->image);
+    if (type == CONFIG_RESOURCE_BROKER && name.len == 0)
+        no = resume_cleanup(c, wishes, count, &next, knows_holds, records);
     if (records->count > CONTROLLER_RECORDS_MAX)
         no = too_many(c);
-    else if (protection)
+    else if (no.code == KE_NONE && protection)
         no = protected_topics__check_configs(c, protection, type, name, next.items, next.count);
     if (no.code != KE_NONE)
         record_list_cut(records, before);
@@ -480,7 +498,8 @@ static void alter_all(struct controller *c, const struct kp_incremental_alter_co
             no = too_many(c);
         else if ((no = copies__check_change(c, &r->unknown_tags)).code == KE_NONE)
             no = alter(c, r->resource_type, r->resource_name, r->configs, r->configs_count,
-                       manner == REPLACING, manner == COPYING ? NULL : &protection, records);
+                       manner == REPLACING, kp_tag_has(&in->unknown_tags, KP_TAG_CLEANUP_HELD),
+                       manner == COPYING ? NULL : &protection, records);
         out->responses[i].error_code = (int16_t)no.code;
         out->responses[i].error_message = no.text;
         out->responses[i].resource_type = r->resource_type;

@@ -17,6 +17,8 @@
 #include "core/metadata/demotion.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/release.h"
+#include "core/metadata/cleanup_hold.h"
+#include "core/config/cleanup_pause.h"
 
 #define TINY_THROTTLE_BYTES 1000 // per second; the autopilot accepts no less
 
@@ -68,11 +70,23 @@ void problems_of_lagging_maintenance(struct problems *list, const struct image *
     }
 }
 
+// Each broker reports that itself.
+static bool pauses_all_cleanup(const struct image *image)
+{
+    return slice_equal_str(
+        image_config_value(image, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), SLICE_LIT(CLEANUP_PAUSED_KEY)),
+        "true");
+}
+
 static void examine_topic(struct problems *list, const struct image *image, const struct image_topic *t,
                           int32_t configured, int32_t brokers_up, bool lacks_elr, struct rack_risk *racks)
 {
     if (backup_restore_is_unfinished(backup_restore_of(image, topic_id(t))))
         problems_add(list, PROBLEM_RESTORE_UNFINISHED,
+                     (struct problem_subject){.node = -1, .topic = topic_name(t)}, SLICE_FMT,
+                     SLICE_ARG(topic_name(t)));
+    if (cleanup_hold_awaits_resume(image, topic_id(t)) && !pauses_all_cleanup(image))
+        problems_add(list, PROBLEM_CLEANUP_PAUSED,
                      (struct problem_subject){.node = -1, .topic = topic_name(t)}, SLICE_FMT,
                      SLICE_ARG(topic_name(t)));
     bool follows =

@@ -190,6 +190,9 @@ static const char *mirror_of(const struct finding *f, struct arena *arena)
 
 const char *finding_sentence(const struct finding *f, struct arena *arena)
 {
+    if (f->type == &problem_types[PROBLEM_CLEANUP_PAUSED] && f->subject.topic.len > 0) // and not of a broker
+        return arena_printf(arena, "retention and compaction are paused in %lld restored or promoted topic%s",
+                            (long long)f->count, f->count == 1 ? "" : "s");
     if (f->count != 1)
         return fill_in(f->type->many, f, arena);
     const char *sentence = fill_in(f->type->one, f, arena);

@@ -6,6 +6,7 @@
 #include "core/server/tier/cache/remote_cache.h"
 #include "core/server/tier/tier_figures.h"
 #include "storage/store/store_stats.h"
+#include "core/metadata/cleanup_hold.h"
 
 #define REMOTE "kafka_server_brokertopicmetrics_remote"
 
@@ -138,7 +139,8 @@ void metrics_tier(struct exposition *e)
 {
     struct broker *b = e->monitor->broker;
     tier_report report = tier_report_make(b, e->monitor->image, SLICE_NULL, &e->arena);
-    exposition_single(e, "kraft_log_cleanup_paused", report.cleanup_paused,
+    exposition_single(e, "kraft_log_cleanup_paused",
+                      report.cleanup_paused || cleanup_hold_any_awaits_resume(e->monitor->image),
                       "1 while retention and compaction are paused.");
     exposition_single(e, "kraft_log_unmet_topics", report.unmet_topics,
                       "Topics whose configs ask for something that this broker cannot do.");

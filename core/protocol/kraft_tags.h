@@ -351,7 +351,11 @@ struct kp_scram_check kp_tag_get_scram_check(const struct kp_unknown_tags *tags)
 // TopicRecord: a flag, if nobody has named the replication factor (core/controller/default_factor.h).
 // A topic's result of DescribeConfigs has it while that holds, but only for Kraft's tools.
 #define KP_TAG_DEFAULT_FACTOR 10000
-// A topic's result of DescribeConfigs, for Kraft's tools: a flag, if core/metadata/cleanup_hold.h holds it.
+// See core/metadata/cleanup_hold.h. A flag, except in CommitMirror.
+// A topic's result of DescribeConfigs: for Kraft's tools, a resume would release it. For a mirror, which puts
+// the tag on its request, the topic's cleanup rests.
+// IncrementalAlterConfigs request: the sender knows that a resume releases the held topics.
+// CommitMirror request, per topic: "true" holds the copy, and "false" releases it.
 #define KP_TAG_CLEANUP_HELD 10167
 
 // DescribeLogDirs response, per directory: one byte, the percentage to which moves fill its disk.

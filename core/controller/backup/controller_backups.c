@@ -131,7 +131,8 @@ static struct refusal decide(struct controller *c, struct batch *b, int32_t inde
         return sum_forks(c, t, out);
     if (found.phase == BACKUP_RESTORE_FILLING && in->lacks_records && !out->lacks_records)
         backup_restore_write_lack(records, topic_id(t));
-    if (found.phase == BACKUP_RESTORE_FILLING && b->holds_cleanup)
+    if (backup_restore_is_unfinished(found) && !b->request->validate_only &&
+        (b->holds_cleanup || cleanup_hold_covers(c->image, topic_id(t))))
         cleanup_hold_add(records, c->image, topic_id(t));
     if (found.phase == BACKUP_RESTORE_FILLING && finishes && b->request->needs_no_fork) {
         backup_restore_write_end(records, c->image, topic_id(t), found.series);

@@ -15,6 +15,8 @@
 #include "core/protocol/gen/create_topics_response.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "core/protocol/gen/incremental_alter_configs_response.h"
+#include "core/metadata/cleanup_hold.h"
+#include "core/protocol/kraft_tags.h"
 
 #define RECORDS_MAX (CONTROLLER_RECORDS_MAX - 500) // leaves room for the configs and state of one topic
 
@@ -50,6 +52,16 @@ static struct mirrored_topic origin_of(const struct mirror *m, const source_topi
                                    .source_id = in->source_topic_id};
 }
 
+static void follow_hold(struct controller *c, const source_topic *in, struct uuid copy,
+                        struct record_list *records)
+{
+    struct slice wanted = kp_tag_get(&in->unknown_tags, KP_TAG_CLEANUP_HELD);
+    if (slice_equal_str(wanted, "true"))
+        cleanup_hold_add(records, c->image, copy);
+    else if (slice_equal_str(wanted, "false"))
+        cleanup_hold_remove(records, c->image, copy);
+}
+
 static struct refusal create(struct controller *c, const struct mirror *m, const source_topic *in,
                              struct record_list *records)
 {
@@ -72,6 +84,7 @@ static struct refusal create(struct controller *c, const struct mirror *m, const
     struct mirrored_topic origin = origin_of(m, in);
     origin.created = c->wall;
     mirrored_topic_write(records, out.topics[0].topic_id, &origin);
+    follow_hold(c, in, out.topics[0].topic_id, records);
     return (struct refusal){(enum kafka_error)out.topics[0].error_code, out.topics[0].error_message};
 }
 
@@ -201,6 +214,7 @@ static struct refusal commit_topic(struct controller *c, const struct mirror *m,
                                   "The source's topic was created again" MIRROR_ADVICE_ANEW ".");
     if (is_given && mirrored_partition_of(c->image, topic_id(t), &origin, 0).mode == MIRROR_MODE_WAITING)
         return NO_REFUSAL; // nothing may change that undoing the switch would leave
+    follow_hold(c, in, topic_id(t), records);
     cut(c, t, &origin, in, rewritten, records);
     struct refusal no = in->partitions > topic_partition_count(t)
                             ? controller__grow_topic(c, in->name, in->partitions, records)

@@ -8,6 +8,7 @@
 #include "core/controller/mirror/controller_drills.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/undo/cut_offsets.h"
+#include "core/metadata/cleanup_hold.h"
 
 #define RECORDS_MAX (CONTROLLER_RECORDS_MAX - 2500) // leaves room to remove a mirror and its switch
 
@@ -134,6 +135,8 @@ static bool promote_topic(struct controller *c, const struct mirror_switch *s, s
             return false;
         promote_partition(c, s, w, i, records);
     }
+    if (cleanup_hold_covers(c->image, w->id))
+        cleanup_hold_add(records, c->image, w->id);
     w->origin.promoted = true;
     mirrored_topic_write(records, w->id, &w->origin);
     return true;

@@ -16,7 +16,6 @@
 #include "core/server/upkeep/tier/tier_resyncer.h"
 #include "core/server/upkeep/upkeep.h"
 #include "storage/store/store_stats.h"
-#include "core/metadata/cleanup_hold.h"
 
 #define ERROR_TEXTS_MAX 200 // in an outage, every partition has much the same one
 
@@ -130,7 +129,6 @@ static void describe_cleanup(struct broker *b, const struct image *image, struct
     for (int32_t i = 0; i < held.count; i++) {
         const struct image_topic *t = held.items[i].topic;
         bool counts = slice_is_null(topic) || slice_equal(topic, topic_name(t));
-        out->cleanup_paused |= counts && cleanup_hold_covers(image, topic_id(t));
         const char *need = counts ? topic_unmet_need(&b->env, image, t) : NULL;
         if (need && out->unmet_topics++ == 0)
             out->unmet_need =

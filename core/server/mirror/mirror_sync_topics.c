@@ -8,6 +8,8 @@
 #include "core/protocol/gen/metadata_request.h"
 #include "core/protocol/gen/metadata_response.h"
 #include "core/server/mirror/mirror_sync_priv.h"
+#include "core/metadata/cleanup_hold.h"
+#include "core/protocol/kraft_tags.h"
 
 #define SOURCE_BROKERS_MAX 1000
 #define BATCH_TOPICS 250      // of one DescribeConfigs and one commit
@@ -319,6 +321,17 @@ static void take_ids(struct sync_task *t, void *data, const void *response, int1
         sync__commit(t, &commit);
 }
 
+// Returns whether the copy's hold must change.
+static bool compare_hold(struct sync_task *t, const struct sync_topic *topic, const described_configs *in,
+                         struct kp_commit_mirror_request_topic *out)
+{
+    bool rests = kp_tag_has(&in->unknown_tags, KP_TAG_CLEANUP_HELD);
+    if (rests == cleanup_hold_covers(t->round.image, topic->local.id))
+        return false;
+    kp_tag_add(&out->unknown_tags, KP_TAG_CLEANUP_HELD, slice_str(rests ? "true" : "false"), &t->batch);
+    return true;
+}
+
 static void take_configs(struct sync_task *t, void *data, const void *response, int16_t version)
 {
     static const struct sync_api confirm = {.what = "list the source's topics",
@@ -332,6 +345,7 @@ static void take_configs(struct sync_task *t, void *data, const void *response, 
         struct kp_commit_mirror_request_topic change = batch->topics[i];
         struct sync_topic *topic = hmap_get(&t->round.by_name, change.name);
         const described_configs *d = find_described(response, i, change.name);
+        bool changes_hold = false;
         if (!d || d->error_code != KE_NONE) {
             sync__fail(t, "topic " SLICE_FMT ": cannot read its configs at the source: %s",
                        SLICE_ARG(change.name),
@@ -339,9 +353,10 @@ static void take_configs(struct sync_task *t, void *data, const void *response, 
             if (!topic->local.ours)
                 continue;
         } else {
+            changes_hold = compare_hold(t, topic, d, &change);
             sync__compare_configs(t, topic, d, &change);
         }
-        if (change.partitions > topic->local.partitions || change.configs_count > 0 ||
+        if (change.partitions > topic->local.partitions || change.configs_count > 0 || changes_hold ||
             lacks_own_config(t, change.name))
             batch->topics[changed++] = change;
         else
@@ -427,6 +442,7 @@ static void copy_batch(struct sync_task *t)
             .resource_type = CONFIG_RESOURCE_TOPIC,
             .resource_name = copied->topics[i].name,
             .configuration_keys_count = -1};
+    kp_tag_add_flag(&q.unknown_tags, KP_TAG_CLEANUP_HELD, &t->batch);
     if (copied->count > 0)
         sync__send(t, t->source, CLUSTER_ANY_BROKER, &describe, &q, copied);
     if (adopted->count > 0)

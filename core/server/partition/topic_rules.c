@@ -51,10 +51,12 @@ static bool is_from_backup(const struct image *image, struct slice name)
     return t != NULL && backup_restore_of(image, topic_id(t)).phase != BACKUP_RESTORE_NONE;
 }
 
+// A restore goes on at the end of the log, so it would not miss what retention had deleted meanwhile.
 static bool has_cleanup_hold(const struct image *image, struct slice name)
 {
     const struct image_topic *t = image_topic_named(image, name);
-    return t != NULL && cleanup_hold_covers(image, topic_id(t));
+    return t != NULL && (cleanup_hold_covers(image, topic_id(t)) ||
+                         backup_restore_is_unfinished(backup_restore_of(image, topic_id(t))));
 }
 
 // Otherwise a copy could delete what its source still has.

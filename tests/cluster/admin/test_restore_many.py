@@ -151,6 +151,84 @@ def test_a_restore_pauses_only_its_own_topic(aged):
         aged.site.admin('cleanup', 'resume')
 
 
+def paused_in_health(site):
+    return [line for line in site.admin('health', check=False).stdout.splitlines() if 'are paused' in line]
+
+
+def test_health_names_the_held_topic_and_only_a_client_that_knows_of_holds_resumes_it(aged):
+    site, copy = aged.site, aged.restore('orders', '--at', 'newest', '-c', 'retention.ms=1000')
+    line, = sites.until('the reminder', lambda: paused_in_health(site))
+    assert f'1 restored or promoted topic: {copy}' in line
+    with wire.Client(site[1].port) as client:
+        error, message = client.alter_config(4, '', 'kraft.log.cleanup.paused', 'false')
+    assert error != wire.NONE and 'cleanup resume' in message
+    site.admin('configs', 'alter', '--all-brokers', '--delete', 'kraft.log.cleanup.paused')
+    sites.until('no reminder', lambda: not paused_in_health(site))
+
+
+@pytest.mark.slow
+def test_a_resume_passes_over_an_unfinished_restore(cluster, tmp_path):
+    site = sites.Site([cluster.single(extra=dict(SETTINGS))])
+    filled(site, 'orders', configs={'retention.ms': -1})
+    options = 'orders', '--as', 'old', '--at', 'newest', '-c', 'retention.ms=1000'
+    with S3Mock() as s3:
+        backup = Backup(site, *in_bucket(s3, tmp_path))
+        for value in b'a', b'b':
+            site.produce('orders', wire.batch([value]))
+            backup.create('orders')
+        s3.fail(403, 'AccessDenied', method='GET', pattern=r'/0*1\.[^/]*\.log')
+        backup.run('restore', *options, status=1)
+        assert site.offset('old') == 1
+        assert not paused_in_health(site)
+        site.admin('cleanup', 'resume')
+        filled(site, 'other', configs={'retention.ms': 1000})
+        site.produce('other', wire.batch([b'c']))
+        sites.until('a pass of retention', lambda: site.offset('other', sites.EARLIEST) == 1)
+        s3.rules.clear()
+        backup.run('restore', *options)
+    assert_held_until_resumed(site, 'old')
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(('cause', 'switch'), [('restore', 'reverse'), ('restore', 'force'), ('pause', 'promote'), ('restore', 'drill'), ('pause', 'resumed')])
+def test_a_copy_takes_over_the_pause_of_its_source(aged, cause, switch):
+    east = aged.site
+    if cause == 'restore':
+        aged.run('restore', 'orders', '--as', 'old', '--at', 'newest', '-c', 'retention.ms=1000')
+    else:
+        east.admin('cleanup', 'pause')
+        filled(east, 'old', configs={'retention.ms': 1000})
+        east.produce('old', wire.batch([b'a', b'b']))
+    with kraft.Cluster() as other:
+        west = sites.Site([other.single(extra=dict(SETTINGS))])
+        west.mirror('old', east)
+        sites.wait_equal(east, west, 'old')
+        west.admin('cleanup', 'resume')  # it passes over copies
+        assert not paused_in_health(west)
+        if switch == 'resumed':
+            east.admin('cleanup', 'resume')
+            sites.until('the resume', lambda: east.offset('old', sites.EARLIEST) == 2)
+            west.promote('old')
+            assert not paused_in_health(west)
+            return
+        if switch == 'drill':
+            west.admin('mirror', 'drill', 'old')
+            filled(west, 'other', configs={'retention.ms': 1000})
+            west.produce('other', wire.batch([b'c']))
+            sites.until('a pass of retention', lambda: west.offset('other', sites.EARLIEST) == 1)
+            assert records(west, 'old') == [(0, 'a'), (1, 'b')]
+            return
+        if switch == 'force':
+            east[1].kill()
+            west.promote('old', '--force')
+        elif switch == 'promote':
+            west.promote('old')
+        else:
+            west.admin('mirror', 'reverse', 'old')
+        sites.until('the reminder', lambda: paused_in_health(west))
+        assert_held_until_resumed(west, 'old')
+
+
 @pytest.mark.slow
 def test_retention_rests_only_in_the_restored_topic_until_it_is_resumed(aged):
     for number in range(2):

@@ -15,6 +15,7 @@
 #include "tools/kraft-admin/security/force.h"
 #include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
+#include "core/config/cleanup_pause.h"
 
 #define TOPICS_PER_REQUEST 200 // each has about 50 configs
 #define UNDO_RECORDS 20        // that a lowered retention may add
@@ -384,6 +385,14 @@ struct admin_result configs_set(struct admin *a, struct admin_patience patience,
                : ADMIN_SUCCESS;
 }
 
+static bool names_pause(const struct kp_incremental_alter_configs_request_alter_configs_resource *changes)
+{
+    for (int32_t i = 0; i < changes->configs_count; i++)
+        if (slice_equal_str(changes->configs[i].name, CLEANUP_PAUSED_KEY))
+            return true;
+    return false;
+}
+
 int configs_send(struct admin *a,
                  struct kp_incremental_alter_configs_request_alter_configs_resource *resource,
                  bool validate_only)
@@ -392,6 +401,8 @@ int configs_send(struct admin *a,
         .resources = resource, .resources_count = 1, .validate_only = validate_only};
     struct kp_incremental_alter_configs_response r;
     struct slice name = resource->resource_name;
+    if (names_pause(resource)) // configs_assess knows what the held topics lose
+        kp_tag_add_flag(&q.unknown_tags, KP_TAG_CLEANUP_HELD, &a->arena);
     if (resource->resource_type == CONFIG_RESOURCE_BROKER)
         force_if_asked(a, &q.unknown_tags);
     int rc =

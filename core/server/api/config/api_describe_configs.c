@@ -23,6 +23,7 @@
 #include "core/server/partition/image_configs.h"
 #include "core/server/active/controller_node.h"
 #include "core/metadata/cleanup_hold.h"
+#include "core/config/cleanup_pause.h"
 
 #define BROKERS_MAX 16 // broker and logger resources answered in one request; only three of them can differ
 
@@ -218,6 +219,18 @@ static void describe_loggers(struct describing *d, const asked_resource *r, desc
     out->configs_count = kept;
 }
 
+// A tool previews what a resume releases. A mirror asks whether it must hold its copy.
+static bool tells_of_hold(const struct describing *d, struct slice topic)
+{
+    struct uuid id = topic_id(image_topic_named(d->image, topic));
+    if (!kp_tag_has(&d->in->unknown_tags, KP_TAG_CLEANUP_HELD))
+        return request_is_from_tool(d->rq) && cleanup_hold_awaits_resume(d->image, id);
+    struct config_chain chain =
+        image_configs(d->image, &d->config->values, d->config->id, CONFIG_RESOURCE_BROKER, SLICE_NULL);
+    return cleanup_hold_covers(d->image, id) ||
+           config_resolve_bool(&chain, CONFIG_KIND_BROKER, CLEANUP_PAUSED_KEY);
+}
+
 static void describe(struct describing *d, const asked_resource *r, described_resource *out)
 {
     struct config_chain chain;
@@ -249,8 +262,7 @@ static void describe(struct describing *d, const asked_resource *r, described_re
         if (request_is_from_tool(d->rq) &&
             topic_follows_cluster(d->image, topic_id(image_topic_named(d->image, r->resource_name))))
             kp_tag_add_flag(&out->unknown_tags, KP_TAG_DEFAULT_FACTOR, &d->rq->arena);
-        if (request_is_from_tool(d->rq) &&
-            cleanup_hold_covers(d->image, topic_id(image_topic_named(d->image, r->resource_name))))
+        if (tells_of_hold(d, r->resource_name))
             kp_tag_add_flag(&out->unknown_tags, KP_TAG_CLEANUP_HELD, &d->rq->arena);
         break;
     case CONFIG_RESOURCE_BROKER:
