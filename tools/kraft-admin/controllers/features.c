@@ -10,6 +10,7 @@
 #include "core/protocol/gen/api_versions_response.h"
 #include "core/protocol/gen/update_features_request.h"
 #include "core/protocol/gen/update_features_response.h"
+#include "core/protocol/repeats.h"
 
 #define UPGRADE_ONLY 1 // types of a change, as UpdateFeatures has them
 #define DOWNGRADE_SAFE 2
@@ -20,7 +21,7 @@ static struct admin_result ask(struct admin *a, struct kp_api_versions_response 
     struct kp_api_versions_request q;
     struct kclient_conn *conn;
     kp_api_versions_request_init(&q);
-    q.client_software_name = SLICE_LIT("kraft-admin");
+    q.client_software_name = SLICE_LIT(KP_TOOLS_SOFTWARE);
     q.client_software_version = SLICE_LIT(KRAFT_VERSION);
     int rc = kclient_any(a->client, &conn, &a->err);
     if (rc == 0) // version 5 names the server that is expected, and we expect none

@@ -22,6 +22,7 @@
 #include "tools/kraft-admin/controllers/quorum.h"
 #include "tools/kraft-admin/session/asking.h"
 #include "tools/migration/config_review.h"
+#include "core/protocol/repeats.h"
 
 #define LEVEL_OF_KAFKA_3_7 19 // the highest metadata.version that a release supports names it
 #define LEVEL_OF_KAFKA_4_0 25
@@ -277,7 +278,7 @@ static void add_questions(struct survey *s, struct kclient_calls *calls, const s
         .resources = arena_dup(&s->scratch, &resource, sizeof resource), .resources_count = 1};
     struct kp_api_versions_request *versions = arena_alloc(&s->scratch, sizeof *versions);
     kp_api_versions_request_init(versions);
-    versions->client_software_name = SLICE_LIT("kraft-admin");
+    versions->client_software_name = SLICE_LIT(KP_TOOLS_SOFTWARE);
     versions->client_software_version = SLICE_LIT(KRAFT_VERSION);
     n->kraft = kclient_version(conn, KP_API_DESCRIBE_REPLICAS, -1) >= 0 ||
                kclient_version(conn, KP_API_ROLL_CALL, -1) >= 0;
