@@ -3,8 +3,10 @@
 #include "tools/kraft-server/unsupported_peers.h"
 
 #include <malloc.h>
+#include <netdb.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <time.h>
 
 #include "core/base/mem.h"
 #include "core/base/path.h"
@@ -44,6 +46,35 @@ static bool is_over(void *data)
 {
     struct unsupported_peers *all = data;
     return atomic_load(&all->is_over);
+}
+
+static void *look_up(void *host)
+{
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found;
+    bool is_known = getaddrinfo(host, NULL, &hints, &found) == 0;
+    if (is_known)
+        freeaddrinfo(found);
+    mem_free(host);
+    return is_known ? (void *)"known" : NULL;
+}
+
+// A lookup has no timeout, so a silent name server would hold up the start for minutes. The lookup is
+// therefore tried on a thread that can be left behind.
+static bool resolves_in_time(const char *host)
+{
+    pthread_t thread;
+    char *copy = mem_strdup(host);
+    if (pthread_create(&thread, NULL, look_up, copy) != 0) {
+        mem_free(copy);
+        return false;
+    }
+    struct timespec end;
+    void *is_known = NULL;
+    (void)clock_gettime(CLOCK_REALTIME, &end);
+    end.tv_sec += ANSWER_MS / 1000;
+    if (pthread_timedjoin_np(thread, &is_known, &end) != 0)
+        (void)pthread_detach(thread);
+    return is_known != NULL;
 }
 
 // ApiVersions needs no login, which a controller lacks for the listeners of brokers.
@@ -114,6 +145,8 @@ static void ask(struct unsupported_peers *all, struct peer *p)
 {
     bool has_answered = false;
     for (int32_t i = 0; i < p->endpoints_count && !has_answered && !is_over(all); i++) {
+        if (!resolves_in_time((const char *)p->endpoints[i].host.data))
+            continue;
         struct kclient_security security;
         struct kclient_conn *conn = dial(all, p, &p->endpoints[i], false, &security);
         has_answered = conn != NULL;

@@ -36,12 +36,6 @@ def test_a_row_becomes_a_key(tmp_path, table, text, members):
     assert f'{{.name = "a.ms", {members}}}' in ' '.join((tmp_path / 'keys.c').read_text().split())
 
 
-def test_a_row_with_since_is_listed_for_the_upgrade_gate(tmp_path):
-    done = generate(tmp_path, 'topic.table', 'a  int  low\nb  int  low  ours  since 0.7.0  synonyms log.roll.ms')
-    assert (done.returncode, done.stderr) == (0, '')
-    assert 'config_since_table[] = { {&topic_keys[1], "0.7.0"}, {NULL, NULL}, };' in ' '.join((tmp_path / 'keys.c').read_text().split())
-
-
 @pytest.mark.parametrize('place, text, error', [
     ('topic.table:3', 'a  integer = 1  low', 'unknown type "integer"; expected one of: boolean, string, int,'),
     ('topic.table:3', 'a  int = 1  middle', 'unknown importance "middle"'),
@@ -58,9 +52,6 @@ def test_a_row_with_since_is_listed_for_the_upgrade_gate(tmp_path):
     ('topic.table:3', 'a  int  low  synonyms a', 'the synonym a is not a broker key'),
     ('topic.table:3', 'a  int  low  synonyms', 'expected 1 to 3 keys'),
     ('topic.table:3', 'a  int  low  synonyms b c d e', 'expected 1 to 3 keys'),
-    ('topic.table:3', 'a  int  low  ours', 'older nodes ignore a; add "since VERSION"'),
-    ('topic.table:3', 'a  int  low  since 0.7', 'expected one version such as 0.5.0'),
-    ('topic.table:3', 'a  int  low  since 0.7.0 ours', 'expected one version such as 0.5.0'),
     ('topic.table:3', 'a  int  low  cluster-wide', 'only a broker key can be cluster-wide'),
     ('topic.table:3', 'a  int  low  broker-only', 'only a broker key can be broker-only'),
     ('broker_node.table:3', 'a  int  low  broker-only both-roles', 'a key is either broker-only or both-roles'),
