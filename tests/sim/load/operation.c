@@ -22,6 +22,8 @@
 #include "core/protocol/gen/unregister_broker_request.h"
 #include "core/protocol/gen/unregister_broker_response.h"
 #include "tests/sim/load/operator.h"
+#include "core/config/cleanup_pause.h"
+#include "core/protocol/kraft_tags.h"
 
 #define ASK_MS 15000 // patience of the client
 
@@ -262,7 +264,12 @@ static void send_config(struct operation *op)
     r.configs_count = 1;
     m.resources = &r;
     m.resources_count = 1;
+    struct arena arena;
+    arena_init(&arena);
+    if (slice_equal_str(x.name, CLEANUP_PAUSED_KEY)) // as `cleanup resume` does
+        kp_tag_add_flag(&m.unknown_tags, KP_TAG_CLEANUP_HELD, &arena);
     ask(op, KP_API_INCREMENTAL_ALTER_CONFIGS, 1, &m, on_configured);
+    arena_fini(&arena);
 }
 
 // ---- records --------------------------------------------------------------------------------------------

@@ -8,6 +8,7 @@
 #include "tests/sim/check/ledger.h"
 #include "tests/sim/cluster/replica.h"
 #include "tests/sim/runner/runner.h"
+#include "core/metadata/cleanup_hold.h"
 
 #define AGAIN_MS 3000    // before a command for the same node is repeated
 #define PATIENCE_MS 5000 // with nothing else left to do, before the operator risks records
@@ -198,7 +199,8 @@ static void resume_autopilot(struct run *r, const struct problem_subject *s)
 static void resume_cleanup(struct run *r, const struct problem_subject *s)
 {
     if (image_config_value(image_of(r), CONFIG_RESOURCE_BROKER, SLICE_LIT(""), SLICE_LIT(CLEANUP_PAUSED_KEY))
-            .len > 0)
+                .len > 0 ||
+        cleanup_hold_any_awaits_resume(image_of(r)))
         sim_load_configure(r->sim.load, NULL, -1, CLEANUP_PAUSED_KEY, NULL);
 }
 

@@ -637,8 +637,9 @@ bool run_truth_is_due(struct run *r, const struct finding *f)
         return true;
     case PROBLEM_AUTOPILOT_PAUSED: // by cancelling its plan
         return plan_has_event(r->sim.plan, PLAN_REBALANCE);
-    case PROBLEM_CLEANUP_PAUSED:
-        return r->recovery != NULL;
+    case PROBLEM_CLEANUP_PAUSED: // a promoted topic keeps the pause of its source
+        return r->recovery != NULL ||
+               (f->subject.topic.len > 0 && r->sim.peer && run_of(r->sim.peer)->recovery);
     case PROBLEM_CLOCK_AHEAD:
         return r->sim.counts[PLAN_CLOCK_JUMP] > 0;
     default:
