@@ -100,6 +100,8 @@ class Kcat:
             lines = b''.join((k or b'') + b'|' + (v or b'') + b'\n' for k, v, _ in part)
             headers = [a for name, v in part[0][2] for a in ('-H', name if v is None else f'{name}={v.decode()}')]
             self.run('-P', '-t', topic, '-p', '0', '-K', '|', '-z', codec, '-X', f'acks={acks}', *headers, *extra, input=lines)
+            if acks == '0' and not extra:  # nothing else keeps the second connection from overtaking the first
+                self.read(topic, half)
 
     def read(self, topic, count):
         out = []

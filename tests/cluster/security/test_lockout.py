@@ -104,8 +104,10 @@ def test_a_dry_run_and_apply_give_the_answer_of_the_controller_before_any_change
 def test_the_password_that_only_a_broker_has_can_be_set_again(cluster):
     broker = node_logins.start(cluster, controllers=1, brokers=1)[11]
     wait_for_users(broker, 'alice', 'is the login of node 11,')
-    for more in ([], ['--iterations', '5000']):
-        kraft.admin(broker.address, 'users', 'set', 'alice', *more, input='alice-secret')
+    for iterations in '5000', '4096':
+        kraft.admin(broker.address, 'users', 'set', 'alice', '--iterations', iterations, input='alice-secret')
+        kraft.wait_for('the salts from which the next proof is made', lambda iterations=iterations: kraft.admin(
+            broker.address, 'users', 'list', '--user', 'alice').stdout.count(iterations) == 2)
     assert 'with another password' in refusal(broker, 'users', 'set', 'alice', input='another')
     with guarded.Connection(broker.port) as client:  # as Kafka's tools do it
         for password, error in (b'another', wire.POLICY_VIOLATION), (b'alice-secret', wire.NONE):
