@@ -135,6 +135,18 @@ static void answer_duplicate(const struct stretch *s, struct append_entry *e,
     e->flush_due = plog_flush_due(s->p->log);
 }
 
+// The broker itself leaves a gap when it refuses a batch but not the next one, as when the ISR grows again
+// while that one is on its way. Told of a gap, librdkafka takes a new epoch and sends again all that is
+// unacknowledged, in all partitions. What was stored but not yet acknowledged would be stored twice, and no
+// error would say so. So such a gap only asks for a retry. A full disk leaves gaps for as long as it is full,
+// and in more partitions than a connection remembers.
+static int16_t error_of_gap(const struct stretch *s, const struct append_entry *e)
+{
+    if (log_dir_is_full(plog_dir(s->p->log)))
+        return KE_KAFKA_STORAGE_ERROR;
+    return (int16_t)(e->follows_refused ? KE_NOT_ENOUGH_REPLICAS : error_map_producer(PRODUCER_OUT_OF_ORDER));
+}
+
 // Checks the entry against the batches that the log has of its producer. True: append it. False: the entry
 // has its outcome.
 static bool check_against_log(struct stretch *s, struct producer_states *states, struct append_entry *e)
@@ -175,10 +187,8 @@ static bool check_against_log(struct stretch *s, struct producer_states *states,
     }
     if (verdict == PRODUCER_DUPLICATE) {
         answer_duplicate(s, e, &dup);
-    } else if (verdict == PRODUCER_OUT_OF_ORDER && log_dir_is_full(plog_dir(s->p->log))) {
-        // The full disk has made the gap. Told of a gap, librdkafka takes a new epoch and sends all that is
-        // unacknowledged again, so the batches that are already stored would be stored twice.
-        fail(s->p, e, KE_KAFKA_STORAGE_ERROR);
+    } else if (verdict == PRODUCER_OUT_OF_ORDER) {
+        fail(s->p, e, error_of_gap(s, e));
     } else {
         fail(s->p, e, (int16_t)error_map_producer(verdict));
     }
@@ -330,7 +340,7 @@ static void mark_acked(struct partition *p, struct append_entry *first, const st
 }
 
 // The reason for which a batch of this run was refused may be gone when the rest is appended. A later batch
-// of the same producer could then be stored before the retry of the refused one, so may_overtake is told.
+// of the same producer could then be stored before the retry of the refused one, so it is marked.
 static void mark_followers_of_refused(const struct append_entry *first, struct append_entry *rest)
 {
     bool has_refused = false;

@@ -42,6 +42,17 @@ void refused_batches_add(struct refused_batches **r, struct partition_name parti
     (*r)->last_refusal = now;
 }
 
+void refused_batches_remove_up_to(struct refused_batches *r, struct partition_name partition,
+                                  struct batch_place batch)
+{
+    if (!r || !has_sequence(batch))
+        return;
+    uint64_t key = key_of(partition, batch);
+    uintptr_t stored = (uintptr_t)hmap_get_u64(&r->sequences, key);
+    if (stored != 0 && !sequence_is_later((int32_t)(stored - 1), batch.sequence))
+        (void)hmap_remove_u64(&r->sequences, key);
+}
+
 bool refused_batches_precede(struct refused_batches **r, struct partition_name partition,
                              struct batch_place batch, mono_us now)
 {

@@ -3,7 +3,8 @@
 //
 // A producer that a partition does not know may begin at any sequence, and the partition does not see every
 // refusal. So a batch that was sent behind a refused one could overtake it. The refused one would then be out
-// of order for ever, and librdkafka would even report it as delivered.
+// of order for ever, and librdkafka would even report it as delivered. A producer that the partition
+// knows must not be blamed for the gap that a refusal has left (error_of_gap in partition_append.c).
 //
 // A client repeats its batches in order. So a higher sequence than the last refused one means that an earlier
 // batch is yet to come again. If that went to another broker instead, the mistake costs one retry.
@@ -35,6 +36,9 @@ struct refused_batches; // NULL: none
 
 void refused_batches_add(struct refused_batches **r, struct partition_name partition,
                          struct batch_place batch, mono_us now);
+// The log has taken this batch or found it out of order, so no refused one up to it is awaited any more.
+void refused_batches_remove_up_to(struct refused_batches *r, struct partition_name partition,
+                                  struct batch_place batch);
 // Whether the batch was sent behind a refused one.
 bool refused_batches_precede(struct refused_batches **r, struct partition_name partition,
                              struct batch_place batch, mono_us now);

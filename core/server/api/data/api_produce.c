@@ -80,6 +80,16 @@ __attribute__((cold)) static void remember_early_refusals(struct produce_op *op,
     }
 }
 
+// A producer that is told of a gap does not send that batch again, so no later one has to wait for it.
+static void note_outcome(struct request *rq, const struct produce_part *part)
+{
+    int16_t error = part->commit.entry.error;
+    if (error != KE_NONE && error != KE_OUT_OF_ORDER_SEQUENCE_NUMBER)
+        remember_refusal(rq, part->of, part->answer, part->place);
+    else if (rq->conn->refused != NULL)
+        refused_batches_remove_up_to(rq->conn->refused, name_of(part->of, part->answer), part->place);
+}
+
 static bool follows_refused(struct request *rq, const struct produce_part *part)
 {
     return rq->conn->refused != NULL &&
@@ -270,9 +280,7 @@ static void appended(struct commit *c)
         conn->appends--;
         for (const struct produce_part *part = op->parts; part < op->parts + op->parts_count; part++) {
             produce_hold_if_congested(op->rq, part->commit.partition);
-            if (part->commit.entry.error != KE_NONE) {
-                remember_refusal(op->rq, part->of, part->answer, part->place);
-            }
+            note_outcome(op->rq, part);
         }
     }
     if (conn != NULL && op->deferred) {

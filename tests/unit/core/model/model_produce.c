@@ -53,8 +53,9 @@ struct sent {
     unsigned topic, part; // where to
     struct stored batch;  // what; `base` is not known yet
 };
-struct refused {
+struct outcome {
     struct sent sent;
+    int16_t error;
     mono_us when;
 };
 struct trial {
@@ -66,9 +67,9 @@ struct trial {
     uint32_t changed;            // topics of the change under way, as bits
     struct sent sent[PIPELINE_MAX * REQUEST_BATCHES];
     unsigned sent_count;
-    struct refused refused[STEPS * PIPELINE_MAX * REQUEST_BATCHES]; // on this connection, oldest first
-    unsigned refused_count;
-    unsigned refused_before; // of them, those from before the requests under way
+    struct outcome outcomes[STEPS * PIPELINE_MAX * REQUEST_BATCHES]; // on this connection, oldest first
+    unsigned outcomes_count;
+    unsigned outcomes_before; // of them, those from before the requests under way
 };
 
 static struct lm_run *run;                                // the seed of this process
@@ -181,23 +182,34 @@ static bool knows(const struct part *p, int64_t producer)
     return false;
 }
 
-// Whether the first batch of a producer has to wait for one that was refused. Among requests that are sent at
-// once, that depends on how they are split into turns.
+// Whether a producer's first batch, or one behind a gap, has to wait for one that was refused. Among requests
+// that are sent at once, that depends on how they are split into turns.
 enum wait { WAITS_NEVER, WAITS_PERHAPS, WAITS };
 
-static enum wait judge_first(const struct sent *s)
+static enum wait judge_wait(const struct sent *s)
 {
-    for (unsigned i = trial->refused_count; i-- > 0;) {
-        const struct refused *r = &trial->refused[i];
-        if (r->sent.topic != s->topic || r->sent.part != s->part)
+    int32_t passed = -1; // the highest sequence that was stored or out of order since the refusal
+    bool may_have_passed = false;
+    for (unsigned i = trial->outcomes_count; i-- > 0;) {
+        const struct outcome *o = &trial->outcomes[i];
+        const struct stored *b = &o->sent.batch;
+        bool is_under_way = i >= trial->outcomes_before;
+        if (o->sent.topic != s->topic || o->sent.part != s->part)
             continue;
-        if (i >= trial->refused_before)
+        if (is_under_way && o->error != KE_NONE)
             return WAITS_PERHAPS;
-        if (r->sent.batch.producer != s->batch.producer || r->sent.batch.epoch != s->batch.epoch)
+        if (b->producer != s->batch.producer || b->epoch != s->batch.epoch)
             continue;
-        if (r->sent.batch.first >= s->batch.first)
+        if (is_under_way) {
+            may_have_passed = true;
+        } else if (o->error == KE_NONE || o->error == KE_OUT_OF_ORDER_SEQUENCE_NUMBER) {
+            passed = b->first > passed ? b->first : passed;
+        } else if (b->first >= s->batch.first || b->first <= passed) {
             return WAITS_NEVER;
-        return world_now(trial->f.world) - r->when < REFUSED_BATCHES_US - 1000000 ? WAITS : WAITS_PERHAPS;
+        } else {
+            bool is_recent = world_now(trial->f.world) - o->when < REFUSED_BATCHES_US - 1000000;
+            return is_recent && !may_have_passed ? WAITS : WAITS_PERHAPS;
+        }
     }
     return WAITS_NEVER;
 }
@@ -310,11 +322,13 @@ static void take_answer(const struct sent *s, int16_t error, log_offset base)
     if (t->exists)
         v = judge(p, &s->batch);
     bool is_first = v.append && s->batch.producer >= 0 && !knows(p, s->batch.producer);
-    enum wait wait = is_first ? judge_first(s) : WAITS_NEVER;
+    bool meets_gap = v.error == KE_OUT_OF_ORDER_SEQUENCE_NUMBER;
+    enum wait wait = is_first || meets_gap || v.either ? judge_wait(s) : WAITS_NEVER;
+    if (v.either && wait == WAITS)
+        wait = WAITS_PERHAPS;
     if (wait == WAITS || (wait == WAITS_PERHAPS && error == KE_NOT_ENOUGH_REPLICAS))
         v = (struct verdict){KE_NOT_ENOUGH_REPLICAS, false, false, -1};
-    if (error != KE_NONE)
-        trial->refused[trial->refused_count++] = (struct refused){*s, world_now(trial->f.world)};
+    trial->outcomes[trial->outcomes_count++] = (struct outcome){*s, error, world_now(trial->f.world)};
     bool forgotten = v.either && error == KE_OUT_OF_ORDER_SEQUENCE_NUMBER;
     LM_CHECK(
         run, "sequences-follow", forgotten || (error == v.error && base == v.base),
@@ -334,7 +348,7 @@ static void produce(void)
 {
     unsigned counts[PIPELINE_MAX], requests = 1 + (unsigned)pick(PIPELINE_MAX), at = 0;
     trial->sent_count = 0;
-    trial->refused_before = trial->refused_count;
+    trial->outcomes_before = trial->outcomes_count;
     for (unsigned i = 0; i < requests; i++)
         counts[i] = send_request((unsigned)pick(TOPICS));
     for (unsigned i = 0; i < requests; i++) {
@@ -391,7 +405,7 @@ static void start_again(void)
     remove_or_make(NULL); // while it is down
     fixture_restart(&trial->f, clean);
     trial->c = fixture_connect(&trial->f, 0);
-    trial->refused_count = 0;
+    trial->outcomes_count = 0;
     for (unsigned i = 0; i < TOPICS; i++)
         for (unsigned k = 0; k < PARTITIONS; k++)
             trial->topics[i].part[k].before_start = trial->topics[i].part[k].count;

@@ -46,6 +46,18 @@ static void a_topic_can_be_named_by_its_id(void **state)
     refused_batches_forget(&r);
 }
 
+static void a_refused_batch_is_awaited_until_the_log_has_come_to_it(void **state)
+{
+    struct refused_batches *r = NULL;
+    refused_batches_add(&r, events(0), place(5), 0);
+    refused_batches_remove_up_to(r, events(0), place(4));
+    refused_batches_remove_up_to(r, events(1), place(5));
+    assert_true(refused_batches_precede(&r, events(0), place(7), 0));
+    refused_batches_remove_up_to(r, events(0), place(5));
+    assert_false(refused_batches_precede(&r, events(0), place(7), 0));
+    refused_batches_forget(&r);
+}
+
 static void sequences_wrap(void **state)
 {
     struct refused_batches *r = NULL;
@@ -90,6 +102,7 @@ TEST_GROUP("refused_batches")
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_later_batch_of_that_producer_and_partition_follows),
         cmocka_unit_test(a_topic_can_be_named_by_its_id),
+        cmocka_unit_test(a_refused_batch_is_awaited_until_the_log_has_come_to_it),
         cmocka_unit_test(sequences_wrap),
         cmocka_unit_test(a_plain_producer_costs_no_memory),
         cmocka_unit_test(a_full_table_begins_anew),
