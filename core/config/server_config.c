@@ -6,6 +6,7 @@
 #include "core/base/mem.h"
 #include "core/base/strbuf.h"
 #include "core/config/check.h"
+#include "core/config/classes.h"
 #include "core/config/key.h"
 #include "core/config/normalize.h"
 #include "core/config/listener_keys.h"
@@ -475,8 +476,8 @@ static void make_rest(struct server_config *c)
                                   : -1;
     c->listen_backlog = given_or_most(c, "socket.listen.backlog.size"); // the kernel lowers it to somaxconn
     c->connection_idle_ms = config__long(c, "connections.max.idle.ms");
-    c->rack_aware_reads = slice_equal_str(config__text(c, "replica.selector.class"),
-                                          "org.apache.kafka.common.replica.RackAwareReplicaSelector");
+    c->rack_aware_reads =
+        slice_equal_str(config__text(c, "replica.selector.class"), CLASS_RACK_AWARE_SELECTOR);
     c->sync_point_ms = config__long(c, "kraft.log.sync.point.interval.ms");
     c->journal_bytes = (uint64_t)config__long(c, "kraft.log.journal.bytes");
     c->dir_backlog_bytes = (uint64_t)config__long(c, "kraft.log.dir.backlog.bytes");
@@ -570,6 +571,38 @@ static void warn_if_set(const struct server_config *c, const struct config_warn 
     strbuf_printf(&text, "%s %s", key, consequence);
     warn(w, &text);
     strbuf_fini(&text);
+}
+
+// A misspelt class cannot be told from a plug-in, with which the node must start.
+static void warn_of_class(const struct server_config *c, const struct config_warn *w, const char *key,
+                          struct slice name, const char *built_in, const char *consequence)
+{
+    for (struct slice list = slice_str(built_in), known; config_list_next(&list, &known);) {
+        if (name.len == 0 || slice_equal(name, known)) {
+            return;
+        }
+    }
+    struct strbuf text = {0};
+    strbuf_add_str(&text, key);
+    name_origin(&text, config_values_find(&c->values, slice_str(key)));
+    strbuf_printf(&text,
+                  " names " SLICE_FMT ", which is misspelt or a Java plug-in that Kraft cannot load: %s",
+                  SLICE_ARG(name), consequence);
+    warn(w, &text);
+    strbuf_fini(&text);
+}
+
+// Every other key that names a class stops the node, or is reported as having no effect.
+static void warn_of_classes(const struct server_config *c, const struct config_warn *w)
+{
+    static const char selector[] = "replica.selector.class", assignors[] = "group.consumer.assignors";
+    warn_of_class(
+        c, w, selector, config__text(c, selector), CLASSES_OF_SELECTORS,
+        "consumers read from the leader. For reads from their own rack, write " CLASS_RACK_AWARE_SELECTOR);
+    for (struct slice list = config__text(c, assignors), name; config_list_next(&list, &name);) {
+        warn_of_class(c, w, assignors, name, CLASSES_OF_ASSIGNORS,
+                      "groups cannot use it. Write uniform, range or both");
+    }
 }
 
 // Settings that do less than their author expects.
@@ -679,6 +712,7 @@ int server_config_make(struct config_values *values, const struct config_warn *w
         return rc;
     }
     warn_of_weak_settings(c, w);
+    warn_of_classes(c, w);
     warn_of_other_role(c, w);
     warn_of_shared_voter_address(c, w);
     *out = c;

@@ -3,6 +3,7 @@
 #include "tools/migration/config_review.h"
 
 #include "core/config/check.h"
+#include "core/config/classes.h"
 #include "core/config/listener_config.h"
 #include "core/config/resolve.h"
 #include "core/security/sasl_config.h"
@@ -72,9 +73,7 @@ static const struct {
     {"authorizer.class.name", &security_plugin, "org.apache.kafka.metadata.authorizer.StandardAuthorizer"},
     {"client.quota.callback.class", &policy_plugin, ""},
     {"create.topic.policy.class.name", &policy_plugin, ""},
-    {"group.consumer.assignors", &other_plugin,
-     "uniform,range,org.apache.kafka.coordinator.group.assignor.UniformAssignor,"
-     "org.apache.kafka.coordinator.group.assignor.RangeAssignor"},
+    {"group.consumer.assignors", &other_plugin, CLASSES_OF_ASSIGNORS},
     {"group.share.assignors", &other_plugin,
      "simple,org.apache.kafka.coordinator.group.assignor.SimpleAssignor"},
     {"group.share.dlq.manager.class.name", &other_plugin,
@@ -85,7 +84,7 @@ static const struct {
     {"metric.reporters", &metrics_plugin, "org.apache.kafka.common.metrics.JmxReporter"},
     {"principal.builder.class", &security_plugin,
      "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"},
-    {"replica.selector.class", &other_plugin, "org.apache.kafka.common.replica.RackAwareReplicaSelector"},
+    {"replica.selector.class", &other_plugin, CLASSES_OF_SELECTORS},
     {"security.providers", &other_plugin, ""},
     {"ssl.engine.factory.class", &security_plugin,
      "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"},

@@ -305,6 +305,30 @@ static void doors_are_not_left_open(void **state)
     refused(COMBINED "authorizer.class.name=com.example.Authorizer\n", "Java plug-in");
 }
 
+static void expect_warnings(const char *file, const char *expected)
+{
+    struct server_config *c = make(file, NULL, NULL);
+    assert_non_null(c);
+    if (expected ? !strstr(warnings, expected) : warnings[0] != '\0')
+        fail_msg("the warnings are \"%s\"", warnings);
+    server_config_free(c);
+}
+
+static void a_class_that_kraft_lacks_is_reported(void **state)
+{
+    expect_warnings(COMBINED "replica.selector.class=RackAwareReplicaSelector\n",
+                    "replica.selector.class (line 7 of the file) names RackAwareReplicaSelector,");
+    expect_warnings(COMBINED "group.consumer.assignors=range, unifrom\n", "names unifrom,");
+    expect_warnings(COMBINED "group.share.assignors=com.example.Assignor\n", "group.share.assignors");
+    expect_warnings(
+        COMBINED
+        "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector\n"
+        "group.consumer.assignors=uniform,org.apache.kafka.coordinator.group.assignor.RangeAssignor\n",
+        NULL);
+    expect_warnings(COMBINED "replica.selector.class=none\n", NULL);
+    expect_warnings(COMBINED "replica.selector.class=\n", NULL);
+}
+
 static void times_must_fit(void **state)
 {
     refused(COMBINED "log.retention.hours=0\n", "log.retention.hours");
@@ -370,6 +394,7 @@ TEST_GROUP("server_config")
         cmocka_unit_test(roles_and_listeners_must_fit),
         cmocka_unit_test(voters_must_fit),
         cmocka_unit_test(doors_are_not_left_open),
+        cmocka_unit_test(a_class_that_kraft_lacks_is_reported),
         cmocka_unit_test(the_hosts_of_a_mirror_may_have_ports),
         cmocka_unit_test(times_must_fit),
         cmocka_unit_test(a_raised_timeout_turns_its_quick_path_off_unless_the_key_is_set),
