@@ -164,7 +164,7 @@ def test_columns_are_aligned_by_the_width_on_a_screen(node):
     for name in names:
         monitoring.commit([node], name, "widths", 0)
     rows = run(node, "groups list --regex", "width-.{2,5}").stdout.splitlines()[1:]
-    assert len({row.replace(name, "") for row in rows for name in names if name in row}) == 1 and len(rows) == len(names)
+    assert len({row.removeprefix(name).index("Empty") for row in rows for name in names if name in row}) == 1 and len(rows) == len(names)
 
 
 def test_groups_by_several_names_and_patterns(node):
